@@ -25,6 +25,7 @@ const POLICIES: ReadonlySet<string> = new Set([
   "move",
   "relocateAfterMs",
   "hold",
+  "onlyByTool",
   "handedBack",
 ]);
 
@@ -129,10 +130,12 @@ export function afterCommand(
   const { returns: _returns, suspended: _suspended, ...record } = current.record;
   const isBehind = before !== undefined && stored !== undefined && lacksCommands(stored.record, before);
   const earlier = isBehind ? settingsAfter(stored.record.applied, before) : {};
-  const marks = Object.fromEntries(Object.keys(command.settings).map((field) => [field, serial]));
+  const endsToolStart = "wanted" in command.settings && record.onlyByTool === true;
+  const settings = { ...(endsToolStart && { onlyByTool: undefined }), ...command.settings };
+  const marks = Object.fromEntries(Object.keys(settings).map((field) => [field, serial]));
   return {
     ...before,
-    record: { ...record, ...earlier, ...command.settings, applied: serial },
+    record: { ...record, ...earlier, ...settings, applied: serial },
     node: open !== undefined && open.createdBy > 0 ? open.node : current.node,
     serial,
     setBy: { ...open?.setBy, ...marks },

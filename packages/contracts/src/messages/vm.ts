@@ -98,6 +98,11 @@ export const VmRecordSchema = z.object({
   move: VmMoveSchema.optional(),
   /** The preferred host for the VM's first start, or for one by a libvirt tool. The host that starts the VM removes this field. */
   firstNode: NodeIdSchema.optional(),
+  /**
+   * The VM is to run only if the libvirt tool that waits on its host starts it, and is stopped otherwise (ADR 93). The host
+   * removes this field once the record has the new instance's images. Older versions drop it.
+   */
+  onlyByTool: z.literal(true).optional(),
   /** A command on that host is to have the disks of the stopped VM, which does not start meanwhile (ADR 79). */
   hold: z.object({ id: z.uuid(), node: NodeIdSchema }).optional(),
   /**

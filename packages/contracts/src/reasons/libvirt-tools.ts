@@ -12,6 +12,11 @@ export const LIBVIRT_TOOL_DECISIONS = {
     rule: "A libvirt tool may start a VM only on the host that the master chooses, and only with gated NICs and the disks of its stored definition.",
     otherwise: "The tool would have started it.",
   },
+  VM_WAITS_FOR_TOOL: {
+    weight: "important",
+    rule: "While a libvirt tool restores a VM or may be changing its snapshots, only its host knows its state and its images.",
+    otherwise: "Once that host had reported the result, the VM could have been started on another one.",
+  },
   VM_EDIT_UNDONE: {
     weight: "important",
     rule: "An edit by a libvirt tool is checked and stored like `quorate vm define`. If that fails, the edit is kept in a file and libvirt gets the stored definition back.",

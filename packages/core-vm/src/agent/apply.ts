@@ -7,7 +7,7 @@ import { applyClose, applyGatesSeen, applyRenewed } from "./gate-outcomes.ts";
 import { notePauseEnd, takeClock } from "./guest-clock.ts";
 import { noteBoot, takeProbe } from "./guest-health.ts";
 import { cancellationOf } from "./migration.ts";
-import { applyInstancesSeen, setInstance } from "./observe.ts";
+import { applyInstancesSeen, setGone, setInstance } from "./observe.ts";
 import type { VmOperation, VmOutcome } from "./operations.ts";
 import { ENDLESS_US, factsFor, isGateClosed, isHold, setSuspended, type VmContext } from "./state.ts";
 import { JOIN_KEY, refuseArrival, takeFenced, takeJoined } from "./storage-fence.ts";
@@ -38,6 +38,8 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
         return takeKilled(context, operation.step.vm);
       if (outcome.forced === true) noteForced(context, operation);
       return applyDone(context, operation);
+    case "not-started":
+      return setGone(context, factsFor(state, outcome.vm));
     case "copies-seen":
       return applyInstancesSeen(context, operation, outcome);
     case "gates-seen":

@@ -31,6 +31,7 @@ import { type HeldOrder, isHold, isUnmanaged, needsReset, type VmContext, type V
 import { planRebootAction } from "./stay-off.ts";
 import { isJoined, planFence, planJoin } from "./storage-fence.ts";
 import { resume, suspendToRegister, suspendUnconfirmed } from "./suspend.ts";
+import { withdrawToolStart } from "./tool-starts.ts";
 import { guardOf, isGuarded, isWatchdogLost } from "./watchdog.ts";
 
 /** Compares each VM's order with its instance, and orders the steps that are missing. */
@@ -61,6 +62,7 @@ export function planInstances(context: VmContext): void {
     if (facts.instance === null && facts.wasFoundOpen && discardLeftovers(context, facts))
       facts.wasFoundOpen = false;
     releaseWhatIsOver(context, facts);
+    withdrawToolStart(context, facts);
   }
   planJoin(context);
   noteReturns(context);
@@ -202,6 +204,8 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   // A placement for a hold never boots the guest, and neither does one that a hold has overtaken.
   const hold = (ordered.hold ?? record.hold)?.id;
   const started = facts.instance === null ? { ...fresh, ...(hold !== undefined && { hold }) } : arrived;
+  // Neither does one for a tool that has given up since.
+  if (ordered.onlyByTool === true && record.wanted !== "running") record.onlyByTool = true;
   const guarantee = shorterGuarantee(own?.watchdogUs, ordered.watchdogUs);
   const isSame = own?.definition === record.definition && own.snapshot !== undefined;
   const snapshot = isSame ? { snapshot: own.snapshot } : {};

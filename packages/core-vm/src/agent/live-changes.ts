@@ -1,4 +1,4 @@
-import { isSameJson, type VmId, type VmRecord } from "@quorate/contracts";
+import { isSameJson, type PlacementName, type VmId, type VmRecord } from "@quorate/contracts";
 import type { VmContext } from "./state.ts";
 import { isGated, samePlacement } from "../placement.ts";
 
@@ -10,13 +10,15 @@ export interface RunningVm {
   /** The record's new values: `next` describes the next start, and `started` the running instance. */
   next: Pick<VmRecord, "definition" | "storage" | "gated" | "fencedByStorage" | "storages" | "snapshot">;
   started: NonNullable<VmRecord["started"]>;
+  /** The placement of the compared instance, if its record has `onlyByTool`. */
+  toolStart?: PlacementName;
 }
 
 /**
  * Updates the record to match the running VM. It is then stored, and spreads with the next report. If the guest now
  * writes to a file on this host only, no other host may start the VM, and it is restarted here from that file.
  */
-export function followRunning(context: VmContext, { vm, seen, next, started }: RunningVm): void {
+export function followRunning(context: VmContext, { vm, seen, next, started, toolStart }: RunningVm): void {
   const facts = context.state.vms[vm];
   const record = facts?.record ?? null;
   if (facts === undefined || record === null || record.released !== null) return;
@@ -25,6 +27,7 @@ export function followRunning(context: VmContext, { vm, seen, next, started }: R
   if (!samePlacement(facts.instance?.placement, record.placement)) return;
   facts.record = { ...record, ...next, started, revision: record.revision + 1 };
   if (isGated(record) && !isGated(facts.record)) facts.record.failoverEnded = true;
+  if (samePlacement(toolStart, record.placement)) delete facts.record.onlyByTool;
   if (isOnlyNotes(record, facts.record)) return;
   const message = messageOf(record, facts.record);
   context.recordReason("VM_CHANGED", message, { vm, snapshot: next.snapshot ?? null });

@@ -99,6 +99,8 @@ export type VmStep =
 export type VmOutcome =
   /** `forced` means that the guest did not shut down in time and was destroyed. */
   | { kind: "done"; forced?: boolean }
+  /** The start of a VM that only a tool may start has left no process. */
+  | { kind: "not-started"; vm: VmId }
   | { kind: "failed"; error: StepError }
   /** `ends` tells how the instances that are gone have ended, where that is known. */
   | { kind: "copies-seen"; copies: SeenInstance[]; ends?: Readonly<Record<VmId, InstanceEnd>> }

@@ -159,6 +159,8 @@ export interface VmFacts {
   /** The VM was started or resumed, and its MAC addresses have not been announced to the switches since. */
   unannounced: boolean;
   failure: InstanceFailure | null;
+  /** A libvirt tool's start of the VM waits in the start guard, or is being carried out. */
+  hasToolStart?: boolean;
   /** How many times in a row QEMU was found to have paused the VM by itself, and when it last did. */
   relapses: { times: number; atUs: number; isExpected?: boolean } | null;
   /** Until this time QEMU may still be reconnecting to its storage, because the gate was closed while it ran. */

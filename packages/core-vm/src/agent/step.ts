@@ -37,7 +37,7 @@ import {
 import { beginToLeave, type LeaveRequest, endLeaving } from "./host-stop.ts";
 import { type ProtectionRequest, takeMarks, takeProtectionRequest } from "./protection.ts";
 import { followRunning, type RunningVm } from "./live-changes.ts";
-import { takeToolStart, takeToolWait } from "./tool-starts.ts";
+import { takeToolDone, takeToolStart, takeToolWait } from "./tool-starts.ts";
 import { planWatchdog } from "./watchdog.ts";
 import { FIRST_PLACEMENT, isGivenUp, shorterGuarantee, samePlacement } from "../placement.ts";
 import { type Extension, forgetOldFailures, StepContext, count, wakeAt } from "@quorate/core-step";
@@ -70,7 +70,9 @@ export type VmHostInput =
   | { kind: "changed" }
   | ({ kind: "guest" } & GuestEvent)
   /** Another tool is starting the VM, and waits in the start guard. */
-  | { kind: "tool-start"; vm: VmId }
+  | { kind: "tool-start"; vm: VmId; onlyByTool?: boolean }
+  /** That start was refused, or its result is known. */
+  | { kind: "tool-done"; vm: VmId }
   /** Another tool waits for the disks of a VM that has no process. `how` says how the last one ended. */
   | { kind: "tool-wait"; vm: VmId; how: InstanceEnd }
   | ({ kind: "define" } & Definition)
@@ -157,7 +159,9 @@ function take(context: VmContext, input: VmHostInput): void {
     case "guest":
       return takeGuestEvent(context, input);
     case "tool-start":
-      return takeToolStart(context, input.vm);
+      return takeToolStart(context, input.vm, input.onlyByTool === true);
+    case "tool-done":
+      return takeToolDone(context, input.vm);
     case "tool-wait":
       return takeToolWait(context, input.vm, input.how);
     case "define": {

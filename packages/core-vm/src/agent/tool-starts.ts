@@ -2,11 +2,11 @@
  * A start by another libvirt tool, which waits in the start guard (ADR 77). It gets no right of its own: the VM is placed
  * as for any start, and the step `start-copy` lets libvirt continue.
  */
-import type { VmId } from "@quorate/contracts";
+import { quotedForShell, type VmId } from "@quorate/contracts";
 import { samePlacement } from "../placement.ts";
 import { noteEnd, setGone } from "./observe.ts";
 import { type InstanceEnd, instanceKey } from "./operations.ts";
-import { isHold, leaseVerdict, type VmContext, type VmHostState } from "./state.ts";
+import { isHold, leaseVerdict, type VmContext, type VmFacts, type VmHostState } from "./state.ts";
 
 /** How long a tool's start waits for its placement. libvirt lists no domain meanwhile. */
 export const TOOL_START_WAIT_US = 8_000_000;
@@ -30,7 +30,7 @@ export function objectionToToolStart(state: VmHostState, vm: VmId, nowUs: number
 }
 
 /** libvirt starts only a domain that has no process, so an instance that still counts as running has ended. */
-export function takeToolStart(context: VmContext, vm: VmId): void {
+export function takeToolStart(context: VmContext, vm: VmId, onlyByTool: boolean): void {
   const { state, nowUs } = context;
   const facts = state.vms[vm];
   if (facts?.record == null) return;
@@ -39,12 +39,38 @@ export function takeToolStart(context: VmContext, vm: VmId): void {
     return;
   }
   state.toolStartUntilUs = nowUs + TOOL_START_WAIT_US;
+  facts.hasToolStart = true;
+  // The master must not see the release without this. The command that sets it comes later.
+  if (onlyByTool && facts.record.wanted === "running")
+    facts.record = { ...facts.record, onlyByTool, revision: facts.record.revision + 1 };
   if (facts.instance?.state !== "running" && facts.instance?.state !== "paused") return;
   facts.record = { ...facts.record, firstNode: state.config.node, revision: facts.record.revision + 1 };
   facts.failure = null;
   const message = `A libvirt tool has ended ${vm} and starts it again, as for a revert to a snapshot.`;
   context.recordReason("VM_RESTARTED_BY_TOOL", message, { vm });
   setGone(context, facts);
+}
+
+export function takeToolDone({ state }: VmContext, vm: VmId): void {
+  const facts = state.vms[vm];
+  if (facts !== undefined) facts.hasToolStart = false;
+}
+
+/** Stops a VM that only a tool may start, once no tool does. That includes a start that an earlier incarnation had taken. */
+export function withdrawToolStart(context: VmContext, facts: VmFacts): void {
+  const { vm, record, instance } = facts;
+  if (record?.onlyByTool !== true || facts.hasToolStart === true) return;
+  if (instance !== null && instance.state !== "ended") return;
+  const revision = record.revision + 1;
+  if (record.wanted === "running") {
+    facts.record = { ...record, wanted: "stopped", revision };
+    const message = `${vm} stays off, because a libvirt tool's start has left no process. To start it on this host: virsh start ${quotedForShell(vm)}`;
+    context.recordReason("VM_STAYS_OFF", message, { vm });
+  }
+  // Until the release, the field keeps the placement from booting the guest.
+  if (record.released === null) return;
+  const { onlyByTool: _over, ...rest } = facts.record ?? record;
+  facts.record = { ...rest, revision };
 }
 
 /** libvirt waits for this host with a domain that has no process, and answers no inspection meanwhile. */

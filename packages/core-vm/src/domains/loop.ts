@@ -162,13 +162,14 @@ function basisOf(sources: DomainSources): unknown[] {
 function comparisonsOf(sources: DomainSources, unused: readonly SeenDomain[]): Map<string, Comparison> {
   const { host, table, records } = sources;
   const all: Comparison[] = [];
-  for (const [name, { placement, definition, started, unprotected }] of runningRecords(host)) {
+  for (const [name, { placement, definition, started, unprotected, onlyByTool }] of runningRecords(host)) {
     const revision = table.live.get(name);
     const basis = JSON.stringify([
       placement,
       definition,
       started?.definition,
       unprotected,
+      onlyByTool,
       sources.gatingOf(name),
     ]);
     if (revision !== undefined) all.push({ kind: "compare-running", name, revision, basis });

@@ -30,7 +30,7 @@ import {
 import { staysDownInCrashLoop } from "./restart-limit.ts";
 import { endOrderWait, noteOrderTimeout, waitsForOrder } from "./start-order.ts";
 import { fenceFor, waitsToFence } from "./storage-fence.ts";
-import { waitFor, waitForHolders, waitForDiskHost, waitForReturn } from "./wait-reasons.ts";
+import { waitFor, waitForHolders, waitForDiskHost, waitForReturn, waitForToolHost } from "./wait-reasons.ts";
 import { reliesOnWatchdog, nameOf, runsHandedBack } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
 import { changeState, migrationOf, restartOf } from "./vm-state.ts";
@@ -135,6 +135,10 @@ function mayBePlaced(context: RelocatorContext, entry: VmEntry, newest: StoredRe
   if (staysDownInCrashLoop(context, entry)) return false;
   const hasLocalDisk = newest.record.storage === "local";
   const isAway = reportOf(context, newest.node) === null || isFenced(context, newest.node);
+  if (newest.record.onlyByTool === true && isAway) {
+    waitForToolHost(context, vm, newest.node);
+    return false;
+  }
   if (hasLocalDisk && (isAway || isLeaving(context, newest.node))) {
     waitForDiskHost(context, vm, newest.node);
     return false;
@@ -224,7 +228,8 @@ export function planVmOf(
       !isTooOld(context.known, node, record) &&
       !lacksNetwork(context, node, entry),
   );
-  const only = record.storage === "local" ? reach.filter((node) => node === newest.node) : reach;
+  const isBound = record.storage === "local" || record.onlyByTool === true;
+  const only = isBound ? reach.filter((node) => node === newest.node) : reach;
   // A live migration carries over the memory and CPUs that were added at run time; a restart does not.
   const isLive =
     !isRestart &&

@@ -1,4 +1,4 @@
-import type { NodeId, ReasonCode, VmId } from "@quorate/contracts";
+import { type NodeId, quotedForShell, type ReasonCode, type VmId } from "@quorate/contracts";
 import { hasUnprotected, unprotectedOn } from "./unprotected-marks.ts";
 import { awaitedHosts, waitForHost } from "./relocate-after.ts";
 import { block, type RelocatorContext } from "./state.ts";
@@ -21,6 +21,11 @@ export function waitForDiskHost(context: RelocatorContext, vm: VmId, node: NodeI
       ? `The disk of ${vm} is on node ${node} only, so the VM waits for that host.`
       : `${vm} has written to a snapshot file on node ${node} (${snapshot}), so it waits for that host. On another one it would lose everything since the snapshot.`;
   block(context, vm, "VM_LOCAL_STORAGE", message, node);
+}
+
+export function waitForToolHost(context: RelocatorContext, vm: VmId, node: NodeId): void {
+  const message = `${vm} waits for node ${node}, where a libvirt tool was starting it, perhaps from a saved state or a snapshot. To boot it from its stored definition instead: quorate vm start ${quotedForShell(vm)}`;
+  block(context, vm, "VM_WAITS_FOR_TOOL", message, node);
 }
 
 export const WAITS_FOR_RETURN = "VM_WAITS_FOR_RETURN";

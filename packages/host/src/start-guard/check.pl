@@ -175,16 +175,27 @@ sub ask_node {
   my ($xml, $text, $is_free) = @_;
   my $path = "$run/start-guard/requests/socket";
   return if !-S $path || ($operation // '') !~ /^(?:prepare|restore)\z/;
-  # "prepare" follows.
-  exit 0 if $operation eq 'restore';
+  # "prepare" follows "restore". libvirt does not say whether it is for a boot, a revert or the deletion of a snapshot.
+  my $marker = "$run/start-guard/requests/$name.restore";
+  if ($operation eq 'restore') {
+    open(my $file, '>', $marker);
+    exit 0;
+  }
+  my @snapshots = entries_of("/var/lib/libvirt/qemu/snapshot/$name");
+  my $is_restore = unlink($marker) || -e "/var/lib/libvirt/qemu/save/$name.save";
+  my $purpose = $is_restore ? 'restore' : @snapshots ? 'unknown' : 'boot';
+  # The list's advice would discard the saved state.
+  $text = 'its node does not answer. The saved state is kept, so try again later. See: quorate status' if $is_restore;
   local $SIG{PIPE} = 'IGNORE';
   local $SIG{ALRM} = sub { $is_free ? exit 0 : refuse($text) };
   socket(my $node, Socket::AF_UNIX(), Socket::SOCK_STREAM(), 0) or return;
   alarm $ANSWER_LIMIT_S;
-  my $is_sent = connect($node, Socket::pack_sockaddr_un($path)) && syswrite($node, "$name\n$xml\0");
+  my $is_sent = connect($node, Socket::pack_sockaddr_un($path)) && syswrite($node, "$name\t$purpose\n$xml\0");
   my $answer = $is_sent ? do { local $/; <$node> } : undef;
   alarm 0;
+  refuse($text) if !$answer && $is_restore && !$is_free;
   return if !$answer;
+  return if $answer eq 'list';
   $answer eq 'start' ? exit 0 : refuse($answer);
 }
 

@@ -3,6 +3,8 @@ import { serveRequests } from "../tools/request-socket.ts";
 
 export interface StartRequest {
   readonly vm: string;
+  /** It is `unknown` for a domain with snapshots: libvirt also starts one to revert to them or to delete them. */
+  readonly purpose: "boot" | "restore" | "unknown";
   /** What libvirt is about to start. */
   readonly xml: string;
   allow(): void;
@@ -10,12 +12,14 @@ export interface StartRequest {
   refuse(text?: string): void;
 }
 
-/** A request is the domain's name, a newline and its XML. The answer is `start`, or else the text of the refusal. */
+/** A request is the domain's name, a tab, the purpose, a newline and its XML. The answer is `start`, `list`, or else the text of the refusal. */
 export function serveStartRequests(
   path: string,
   handle: (request: StartRequest) => void,
 ): Promise<() => void> {
-  return serveRequests(path, ([vm = "", ...xml], answer) =>
-    handle({ vm, xml: xml.join("\n"), allow: () => answer("start"), refuse: answer }),
-  );
+  return serveRequests(path, ([head = "", ...xml], answer) => {
+    const [vm = "", word] = head.split("\t");
+    const purpose = word === "boot" || word === "restore" ? word : "unknown";
+    handle({ vm, purpose, xml: xml.join("\n"), allow: () => answer("start"), refuse: (text = "list") => answer(text) });
+  });
 }

@@ -8,6 +8,7 @@ import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
 
 const POLL = { timeout: LIMIT_MS, interval: 500 };
 const EDITS = "/var/lib/quorate/machines/edits";
+const SAVED = "/var/lib/libvirt/qemu/save/vm1.save";
 const ODD_NAME = `-it's "a" <b>; é`;
 
 let product: ProductLab;
@@ -65,10 +66,13 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     await bootName();
   });
 
-  it("restores the memory that virsh managedsave has saved", async () => {
+  it("restores the memory that virsh managedsave has saved, also after a restore that has failed", async () => {
     const before = await bootName();
     await on(2, "virsh managedsave vm1");
     await expect.poll(shown, POLL).toMatchObject({ wanted: "stopped", state: "stopped" });
+    await on(2, `tail -c 1M ${SAVED} > /tmp/end && truncate -s -1M ${SAVED} && ! virsh start vm1`);
+    await expect.poll(shown, POLL).toMatchObject({ wanted: "stopped", state: "stopped" });
+    await on(2, `test -e ${SAVED} && cat /tmp/end >> ${SAVED}`);
     await on(2, "virsh start vm1");
     expect(await bootName()).toBe(before);
   });

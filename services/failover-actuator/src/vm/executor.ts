@@ -336,11 +336,12 @@ async function start(
   // The tap of an Open vSwitch port can be gated only once it exists, and so can a process, so the guest starts paused.
   const paused = hasGatedPorts(parsed) || storage.needsConfining(defined);
   deps.pauses.delete(step.vm);
-  const starter = await deps.toolStarts().start(parsed, own, async () => {
+  const starter = await deps.toolStarts().start(step.record, parsed, own, async () => {
     await deps.domains().prepareBoot(step.vm, parsed.uuid);
     if (paused) deps.pauses.add(step.vm);
     await deps.guard().whileStarting(step.vm, () => deps.hypervisor.start(step.vm, own, { paused }));
   });
+  if (starter === "nobody") return { kind: "not-started", vm: step.vm };
   if (!paused || starter === "tool-ended") return DONE;
   await deps.ruleset.hookPorts(step.vm);
   await storage.confine(defined);

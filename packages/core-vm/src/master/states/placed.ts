@@ -29,6 +29,7 @@ export function reviewPlaced(context: RelocatorContext, entry: OwnedEntry): void
     );
   }
   if (record?.wanted !== "running") return;
+  if (record.onlyByTool === true) return;
   // A claim removes `firstNode`, so a tool on the owner has ended the instance since, and is starting the next.
   if (record.firstNode === owner && samePlacement(record.placement, placement) && end.code === undefined)
     return;

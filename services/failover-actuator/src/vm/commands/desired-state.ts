@@ -29,6 +29,7 @@ interface Command {
   readonly move: VmRecord["move"] | null;
   readonly relocateAfterMs?: VmRecord["relocateAfterMs"];
   readonly firstNode?: VmRecord["firstNode"];
+  readonly onlyByTool?: boolean;
   readonly by?: Issuer | undefined;
 }
 
@@ -44,6 +45,7 @@ export async function acceptCommand(deps: CommandDeps, vm: VmId, command: Comman
     ...(move === null ? {} : { move }),
     ...(relocateAfterMs === undefined ? {} : { relocateAfterMs }),
     ...(firstNode === undefined ? {} : { firstNode }),
+    ...(command.onlyByTool === true && { onlyByTool: command.onlyByTool }),
   };
   if (!(await deps.records.prepare())) {
     const {

@@ -59,6 +59,7 @@ async function compare(
   const isGiven =
     arrivedWith === undefined &&
     unprepared.join() === (record.started?.unprepared ?? []).join() &&
+    record.onlyByTool !== true &&
     removed.join() === (record.started?.removed ?? []).join() &&
     given.names.join() === (record.started?.given ?? []).join() &&
     JSON.stringify(given.size) === JSON.stringify(record.started?.size);
@@ -108,6 +109,7 @@ async function compare(
   found({
     vm: record.vm,
     seen: { definition: record.definition, started: record.started?.definition ?? null },
+    ...(record.onlyByTool === true && { toolStart: record.placement }),
     next: { definition: following.digest, ...relocatability },
     started: {
       definition: held.digest,

@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/contracts";
-import { belongsTo, objectionToToolStart } from "@quorate/core-vm";
+import { planImageCommand } from "@quorate/core-vm";
 import {
   type ImageRequest,
   imagesAfter,
@@ -71,27 +71,16 @@ export class ToolSnapshots {
     const baseline = baselines.all.values().find(({ xml }) => imagesAfter(xml ?? "", request.image) !== null);
     if (baseline?.xml == null) return "pass";
     const { vm, xml, isPlain } = baseline;
-    const isAttached = needsWrapper(xml);
-    if (isPlain === true) await released.awaitRemoval(vm);
-    if (isPlain === true || (!isAttached && vmLoop.inventory.find(vm)?.record.storage === "local"))
-      return "pass";
-    // The request may be for another domain with the same disk.
-    const objection = (await processStampOf(vm)) === null ? this.#objectionTo(vm) : "it is running";
-    if (objection !== null) throw disksUnavailable(vm, objection);
-    if (!isAttached) return "pass";
+    if (isPlain === true) return await released.awaitRemoval(vm).then(() => "pass" as const);
+    const hasProcess = (await processStampOf(vm)) !== null;
+    const session = this.#sessions.get(vm);
+    const hold = session === undefined ? "none" : session.timer === undefined ? "busy" : "idle";
+    const facts = { vm, stored: vmLoop.inventory.find(vm), needsHold: needsWrapper(xml), hasProcess };
+    const plan = planImageCommand(vmLoop.host, { ...facts, hold }, monotonicUs());
+    if (plan === "pass") return plan;
+    if (plan !== "hold") throw disksUnavailable(vm, plan.objection);
     await this.#runUnderHold(vm, request, imagesAfter(xml, request.image) === 0);
     return "done";
-  }
-
-  #objectionTo(vm: string): string | null {
-    const { host, inventory } = this.#deps.vmLoop;
-    const session = this.#sessions.get(vm);
-    if (session !== undefined) return session.timer === undefined ? "another snapshot still has them" : null;
-    const stored = inventory.find(vm);
-    const isHere = stored !== undefined && belongsTo(host.config.node, stored);
-    return (
-      objectionToToolStart(host, vm, monotonicUs()) ?? (isHere ? null : "it does not belong to this host")
-    );
   }
 
   async #runUnderHold(vm: string, request: ImageRequest, isLastDisk: boolean): Promise<void> {

@@ -3,11 +3,19 @@ import {
   HostNames,
   type NodeId,
   QuorateError,
-  quotedForShell,
   type Reason,
+  type VmRecord,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { belongsTo, objectionToToolStart, TOOL_START_WAIT_US, type VmsLoop } from "@quorate/core-vm";
+import {
+  deciderOfStart,
+  notPlacedText,
+  obstacleText,
+  planToolStart,
+  TOOL_START_WAIT_US,
+  type StoredRecord,
+  type VmsLoop,
+} from "@quorate/core-vm";
 import type { Hypervisor, VmDefinition } from "@quorate/host";
 import {
   persistentDefinition,
@@ -30,7 +38,7 @@ interface Deps {
   readonly startGuard: Pick<StartGuard, "serve">;
   readonly released: Pick<ReleasedVms, "hasAny" | "awaitRemoval">;
   /** Commits that the VM should run, preferably here. Throws QuorateError. */
-  requestStart(vm: string): Promise<unknown>;
+  requestStart(vm: string, onlyByTool: boolean): Promise<unknown>;
   refused(vm: string): void;
   storeEdits(vm: string): Promise<void>;
   config(): ClusterConfig;
@@ -47,7 +55,13 @@ const PREPARATION_WAIT = { everyMs: 20, limitMs: 20_000 };
 const EVENT_WAIT = { everyMs: 20, limitMs: 1000 };
 
 /** Who has started a VM. With `tool-ended`, the tool's process has ended again already. */
-type Starter = "tool" | "tool-ended" | "own";
+type Starter = "tool" | "tool-ended" | "own" | "nobody";
+
+interface Waiting extends StartRequest {
+  onlyByTool: boolean;
+  /** Resolves when the start is refused, or a quorum has stored what it needs. */
+  decided?: Promise<void>;
+}
 
 /**
  * Turns another tool's start of a VM into a command, and holds it in the start guard until this host is ordered to start
@@ -55,7 +69,7 @@ type Starter = "tool" | "tool-ended" | "own";
  */
 export class ToolStarts {
   readonly #deps: Deps;
-  readonly #waiting = new Map<string, StartRequest>();
+  readonly #waiting = new Map<string, Waiting>();
   /** The VMs that Quorate is creating itself. */
   readonly #creating = new Set<string>();
   /** For each start that a tool is carrying out, what ends the wait for it. */
@@ -72,7 +86,7 @@ export class ToolStarts {
     const { vmLoop, startGuard, released, logFailure } = this.#deps;
     if (vmLoop.host.config.followsTools !== true && !released.hasAny) return;
     this.#serving ??= startGuard
-      .serve((request) => void this.#take(request))
+      .serve((request) => void this.#take({ ...request, onlyByTool: false }))
       .catch((error: unknown) => logFailure(error, "libvirt's tools cannot start VMs"));
   }
 
@@ -80,7 +94,7 @@ export class ToolStarts {
     // A successor is waiting to renew the gates.
     this.#closing.abort();
     for (const request of this.#waiting.values())
-      this.#refuse(request, "Quorate is restarting on this host.");
+      this.#refuse(request, "Quorate is restarting on this host. Try again in a moment.");
     (await this.#serving)?.();
   }
 
@@ -92,21 +106,27 @@ export class ToolStarts {
    * Starts a VM for whose `prepared` XML everything is set up: by the tool that waits, if it may, or else by `create`.
    * Throws QuorateError.
    */
-  async start(parsed: VmDefinition, prepared: string, create: () => Promise<void>): Promise<Starter> {
-    const { hypervisor } = this.#deps;
-    const vm = parsed.name;
+  async start(
+    { vm, onlyByTool }: VmRecord,
+    parsed: VmDefinition,
+    prepared: string,
+    create: () => Promise<void>,
+  ): Promise<Starter> {
+    const { hypervisor, vmLoop } = this.#deps;
     this.#creating.add(vm);
     try {
       if (this.#waiting.has(vm)) await hypervisor.receive();
       if (await this.#allow(parsed, prepared)) {
         const starter = await this.#awaitTool(parsed);
-        if (starter !== null) return starter;
-        this.#deps.refused(vm);
+        if (starter === null) this.#deps.refused(vm);
+        else if (starter === "tool" || onlyByTool !== true) return starter;
       }
+      if (onlyByTool === true) return "nobody";
       await create();
       return "own";
     } finally {
       this.#creating.delete(vm);
+      vmLoop.toHost({ kind: "tool-done", vm });
     }
   }
 
@@ -142,8 +162,9 @@ export class ToolStarts {
   async #allow(parsed: VmDefinition, prepared: string): Promise<boolean> {
     const request = this.#waiting.get(parsed.name);
     if (request === undefined) return false;
+    await request.decided;
     const verdict = await judgeStart(this.#deps, request.xml, parsed, prepared);
-    if (verdict.obstacle !== null) this.#refuse(request, startsItself(verdict.obstacle));
+    if (verdict.obstacle !== null) this.#refuse(request, obstacleText(request, verdict.obstacle));
     if (verdict.obstacle !== null || this.#waiting.get(request.vm) !== request) return false;
     this.#deps.ruleset.addVm(request.vm, { ...parsed, nics: verdict.nics });
     this.#waiting.delete(request.vm);
@@ -151,50 +172,46 @@ export class ToolStarts {
     return true;
   }
 
-  async #take(request: StartRequest): Promise<void> {
+  async #take(request: Waiting): Promise<void> {
     const { vmLoop, released, logFailure } = this.#deps;
     const { vm } = request;
-    const { node, followsTools } = vmLoop.host.config;
+    await this.#endPreviousStart(vm);
     const stored = vmLoop.inventory.find(vm);
-    if (stored?.node === node && stored.record.handedBack !== undefined)
+    const decider = stored && deciderOfStart(vmLoop.host, stored, monotonicUs());
+    if (stored === undefined || decider === "hook") return request.refuse();
+    if (decider === "released")
       return await released
         .awaitRemoval(vm)
         .then(request.allow, (error: unknown) => request.refuse(textOf(error)));
-    if (followsTools !== true || stored === undefined || !belongsTo(node, stored)) return request.refuse();
-    await this.#endPreviousStart(vm);
     if (this.#creating.has(vm)) return request.refuse("it is being started already.");
-    const objection = objectionToToolStart(vmLoop.host, vm, monotonicUs());
-    // The hook lets an unprotected VM pass by itself.
-    if (objection !== null && stored.record.unprotected !== undefined) return request.refuse();
     this.#waiting.set(vm, request);
-    vmLoop.toHost({ kind: "tool-start", vm });
-    if (objection !== null)
-      return this.#refuse(request, `${objection}. See: quorate vm show ${quotedForShell(vm)}`);
-    try {
-      await this.#command(request, stored.record.definition);
-      this.#refuse(request, await this.#whyNotStarted(request));
-    } catch (error) {
+    request.decided = this.#decide(request, stored).catch((error: unknown) => {
       logFailure(error, `a tool's start of ${vm} has failed`);
       this.#refuse(request, textOf(error));
-    }
+    });
+    await request.decided;
+    this.#refuse(request, await this.#whyNotStarted(request));
   }
 
-  async #command(request: StartRequest, definition: string): Promise<void> {
-    const { vmLoop, definitions, otherNodes, requestStart, storeEdits } = this.#deps;
-    const { xml, parsed } = await definitions.get(definition, otherNodes());
+  async #decide(request: Waiting, stored: StoredRecord): Promise<void> {
+    const { vmLoop, hypervisor, definitions, otherNodes, requestStart, storeEdits } = this.#deps;
+    const { vm, purpose } = request;
+    const { xml, parsed } = await definitions.get(stored.record.definition, otherNodes());
     const { obstacle } = await judgeStart(this.#deps, request.xml, parsed, persistentDefinition(xml));
-    if (obstacle !== null) {
-      this.#refuse(request, startsItself(obstacle));
-      // The cause may be an edit of a moment ago, with which the VM should start.
-      await storeEdits(request.vm);
-    }
-    const { wanted, released } = vmLoop.inventory.find(request.vm)?.record ?? {};
-    // A command also ends the wait after a crash loop.
-    if (wanted === "stopped" || released !== null) await requestStart(request.vm);
+    const hasRun = ["running", "paused"].includes(vmLoop.host.vms[vm]?.instance?.state ?? "");
+    const end = hasRun && purpose !== "boot" ? await poll(() => hypervisor.endOf(vm), EVENT_WAIT) : null;
+    const start = { stored: vmLoop.inventory.find(vm) ?? stored, purpose, end, obstacle };
+    const { refusal, onlyByTool, requestsStart } = planToolStart(vmLoop.host, start, monotonicUs());
+    request.onlyByTool = onlyByTool;
+    if (refusal === null || !onlyByTool) vmLoop.toHost({ kind: "tool-start", vm, onlyByTool });
+    if (refusal !== null) this.#refuse(request, refusal);
+    // The cause may be an edit of a moment ago, with which the VM should start.
+    if (refusal !== null && requestsStart) await storeEdits(vm);
+    if (requestsStart) await requestStart(vm, onlyByTool);
   }
 
   /** Waits while this host may still start the VM. The text is of no use if it has. */
-  async #whyNotStarted(request: StartRequest): Promise<string> {
+  async #whyNotStarted(request: Waiting): Promise<string> {
     const { vmLoop, config } = this.#deps;
     const { vm } = request;
     const { node } = vmLoop.host.config;
@@ -203,19 +220,16 @@ export class ToolStarts {
     const isPreparing = () => vmLoop.host.vms[vm]?.instance?.state === "starting";
     await poll(() => isOver() || isPreparing(), PLACEMENT_WAIT);
     await poll(() => isOver() || !isPreparing(), PREPARATION_WAIT);
-    const what =
-      hostOf() === node
-        ? "it cannot start yet, and will boot as soon as it can"
-        : `it boots on ${new HostNames(config().nodes).of(hostOf())} instead`;
-    return `${what}. See: quorate vm show ${quotedForShell(vm)}`;
+    return notPlacedText(request, hostOf() === node ? null : new HostNames(config().nodes).of(hostOf()));
   }
 
   /** Does nothing if the request has been answered. */
-  #refuse(request: StartRequest, text: string): void {
+  #refuse(request: Waiting, text: string): void {
     const { vm } = request;
     if (this.#waiting.get(vm) !== request) return;
     this.#waiting.delete(vm);
     request.refuse(text);
+    this.#deps.vmLoop.toHost({ kind: "tool-done", vm });
     this.#deps.refused(vm);
     const message = `A libvirt tool's start of ${vm} was refused: ${text}`;
     this.#deps.logReason({ code: "VM_TOOL_START_REFUSED", message, facts: { vm } });
@@ -224,8 +238,4 @@ export class ToolStarts {
 
 function textOf(error: unknown): string {
   return error instanceof QuorateError ? `${error.message} ${error.hint}` : String(error);
-}
-
-function startsItself(obstacle: string): string {
-  return `${obstacle}, so Quorate boots it itself in a moment.`;
 }

@@ -80,7 +80,7 @@ export function createLibvirtToolParts(
     ...shared,
     otherUserOf: (parsed) => otherUserOf(parts, parsed),
     startGuard: drivers.startGuard(),
-    requestStart: (vm) => acceptCommand(parts, vm, { ...start, by: issuer("start") }),
+    requestStart: (vm, onlyByTool) => acceptCommand(parts, vm, { ...start, onlyByTool, by: issuer("start") }),
     refused: (vm) => domains.afterRefusedStart(vm),
     storeEdits: (vm) => domains.storeEdits(vm),
   });
