@@ -20,7 +20,11 @@ const [RUNNING, STOPPED] = [storedWith({}), storedWith({ wanted: "stopped", rele
 
 describe("the answer to a tool's start", () => {
   const plan = (start: Partial<ToolStart>, atUs = nowUs) =>
-    planToolStart(host, { stored: STOPPED, purpose: "unknown", end: null, obstacle: null, ...start }, atUs);
+    planToolStart(
+      host,
+      { stored: STOPPED, purpose: "unknown", end: null, obstacle: null, hasOtherImages: false, ...start },
+      atUs,
+    );
 
   it("is the node's only for a managed VM of this host", () => {
     const all = [STOPPED, { ...STOPPED, node: 99 }, storedWith({ handedBack: { process: null } })];
@@ -46,6 +50,11 @@ describe("the answer to a tool's start", () => {
       requestsStart: true,
     });
     expect(plan({ stored: RUNNING, end: "reverted", obstacle: "it differs" }).onlyByTool).toBe(false);
+  });
+
+  it("keeps a running VM from failing over while it is reverted to other images", () => {
+    const start = { stored: RUNNING, end: "reverted", hasOtherImages: true } as const;
+    expect(plan(start)).toEqual({ refusal: null, onlyByTool: true, requestsStart: true });
   });
 
   it("requests nothing without a lease", () => {

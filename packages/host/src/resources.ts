@@ -31,6 +31,7 @@ export { DomainReader } from "./domain-table/domain-reader.ts";
 export { hasSavedState, readDomainStamps } from "./domain-table/domain-stamps.ts";
 export { xmlDigest } from "./domain-table/listed-domains.ts";
 export { isAsWritten } from "./definition/same-definition.ts";
+export { withImagesOf } from "./persistent/external-snapshots.ts";
 export { editToStore } from "./persistent/edits.ts";
 export { baselineOf, keyOf, mergeCatalogs } from "./persistent/merge-catalogs.ts";
 export {

@@ -108,7 +108,9 @@ function takeEdit(domain: Domain, found: SeenDefinition, stored: StoredDefinitio
   // Without a baseline, nothing shows what was changed, or from which definition.
   if (baseline?.digest == null || stored === null || found.isUnsaved === true) {
     const why = goal.kind === "absent" ? "removed from this host" : "replaced by the stored one";
-    return { kind: "keep", seen, as: "replaced", why };
+    const isKnown = baseline?.digest != null && stored !== null && goal.kind === "persistent";
+    const edit = isKnown && { ifReverted: { basedOn: baseline.serial, wasGated: stored.isGated } };
+    return { kind: "keep", seen, as: "replaced", why, ...edit };
   }
   if (domain.refusal?.seen === seen) return { kind: "keep", seen, as: "undone", why: domain.refusal.why };
   // On its new host the VM may have got other disks without a command.

@@ -13,6 +13,8 @@ export interface ToolStart {
   readonly end: InstanceEnd | null;
   /** Why the tool's XML cannot take the place of the stored definition. */
   readonly obstacle: string | null;
+  /** The guest will write to other images than the record names, so no other host may start it until that has them. */
+  readonly hasOtherImages: boolean;
 }
 
 export interface StartPlan {
@@ -42,10 +44,12 @@ export function deciderOfStart(
 export function planToolStart(host: VmHostState, start: ToolStart, nowUs: number): StartPlan {
   const { purpose, end, obstacle } = start;
   const { record } = start.stored;
+  const objection = objectionToToolStart(host, record.vm, nowUs);
   const isOff = record.wanted !== "running" || STOPS.includes(end);
   const onlyByTool =
-    purpose === "restore" || (purpose === "unknown" && (isOff || record.onlyByTool === true));
-  const objection = objectionToToolStart(host, record.vm, nowUs);
+    purpose === "restore" ||
+    (start.hasOtherImages && obstacle === null && objection === null) ||
+    (purpose === "unknown" && (isOff || record.onlyByTool === true));
   if (objection !== null)
     return { refusal: `${objection}. ${seeVm(record.vm)}`, onlyByTool, requestsStart: false };
   // A command also ends the wait after a crash loop.

@@ -13,7 +13,14 @@ export type DomainChange =
    */
   | { kind: "store-edit"; seen: string; basedOn: number | null; wasGated: boolean }
   /** Writes the definition to a file, and makes it a baseline that has to be replaced. */
-  | { kind: "keep"; seen: string; as: "undone" | "replaced"; why: string }
+  | {
+      kind: "keep";
+      /** The text is stored as an edit instead if a revert had deleted the overlays before its start failed. */
+      ifReverted?: { basedOn: number; wasGated: boolean };
+      seen: string;
+      as: "undone" | "replaced";
+      why: string;
+    }
   /**
    * Gives libvirt the stored definition, and makes the result the baseline. With `followsEdit`, a result that differs from
    * what was written is left to be stored as an edit.

@@ -25,11 +25,12 @@ export function followDisks(xml: string, live: string, ran: string | null): stri
 /**
  * Keeps snapshot layers when a VM is redefined. If the new definition names a backing image of the previous one, which
  * is the image that its author knows, the snapshot file stays on top. Returns null if no disk is affected.
+ * `deleted` has the paths of top images that are known to be gone.
  */
-export function keepSnapshots(xml: string, before: string): string | null {
+export function keepSnapshots(xml: string, before: string, deleted: readonly string[] = []): string | null {
   return replaceDisks(xml, before, (disk, known) => {
     const [top] = keysOf(disk);
-    return top !== undefined && keysOf(known).indexOf(top) > 0;
+    return top !== undefined && keysOf(known).indexOf(top) > 0 && !deleted.includes(keysOf(known)[0] ?? "");
   });
 }
 

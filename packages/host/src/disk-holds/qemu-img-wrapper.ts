@@ -2,6 +2,7 @@
 import { chmod, constants } from "node:fs/promises";
 import { join } from "node:path";
 import { quotedForShell } from "@quorate/contracts";
+import { vmUser } from "../definition/vm-number.ts";
 import { QEMU_IMG_WRAPPER } from "../scripts.embedded.ts";
 import {
   DaemonScript,
@@ -12,11 +13,18 @@ import {
 } from "../start-guard/daemon-script.ts";
 import { DAEMONS, RESTART_DAEMON, type StartGuardOptions } from "../start-guard/start-guard.ts";
 import { mayHaveMarks } from "../storage/marks.ts";
+import {
+  MOUNTS_DIRECTORY,
+  mountsDirectoryOf,
+  privatePath,
+  withoutPrivatePaths,
+} from "../storage/nfs/exports.ts";
+import type { BackingImages } from "../storage/storage-kind.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { isAccessible, replaceFile, textOf } from "../tools/host-files.ts";
 import { isInContainer } from "../tools/host-mounts.ts";
 import { serveRequests } from "../tools/request-socket.ts";
-import { runToolOrThrow } from "../tools/run-tool.ts";
+import { runTool, runToolOrThrow } from "../tools/run-tool.ts";
 
 /** The daemon's AppArmor profile lets it run what is below the hooks. It takes nothing in this directory for a hook. */
 const DIRECTORY = `${HOOKS_DIRECTORY}/quorate-bin`;
@@ -26,11 +34,17 @@ const DROP_IN = `# Installed by Quorate. See vm-virsh.md in its manual.\n[Servic
 const RELOAD_TIMEOUT_MS = 60_000;
 /** Deleting a snapshot of a large image can take hours. */
 const SNAPSHOT_TIMEOUT_MS = 86_400_000;
+/** An NFSv4 server opens no file for 90 s after its restart. */
+const CREATE_TIMEOUT_MS = 120_000;
+/** The directory may be root's. Where root is squashed, this leaves nothing, and the VM's user creates the file itself. */
+const CREATE_FOR_USER = 'set -Ce; umask 077; : >"$1"; chown "$2:$2" "$1" || rm "$1"';
 
-/** libvirt creates, applies or deletes an internal snapshot of a domain that has no process. */
+/** libvirt creates, applies or deletes an internal snapshot of a domain that has no process, or creates an overlay. */
 export interface ImageRequest {
   readonly image: string;
   readonly isRevert: boolean;
+  /** For an overlay on `image`: the directory of the VM's own NFS mounts, with a final slash. */
+  readonly overlayIn?: string;
   /** Runs libvirt's command behind the launcher of a hold. Throws QuorateError. */
   run(launcher: readonly string[]): Promise<unknown>;
   /** With `pass`, the wrapper runs the command itself. */
@@ -48,6 +62,7 @@ export class QemuImgWrapper {
   readonly #context: HostContext;
   readonly #root: string;
   readonly #socket: string;
+  readonly #overlays = new Map<string, { path: string; format: string }>();
 
   constructor(context: HostContext, { runDir, root = "/" }: Omit<StartGuardOptions, "stateDir">) {
     this.#context = context;
@@ -84,12 +99,49 @@ export class QemuImgWrapper {
   /** Returns a function that stops listening. */
   serve(handle: (request: ImageRequest) => void): Promise<() => void> {
     return serveRequests(this.#socket, ([flag = "", image = "", ...snapshot], answer) => {
+      if (flag.startsWith("create "))
+        return handle({
+          ...this.#creation(flag.slice("create ".length), image, snapshot.join("\n")),
+          finish: answer,
+          refuse: answer,
+        });
       const command = ["qemu-img", "snapshot", flag, snapshot.join("\n"), image];
       const options = { timeoutMs: SNAPSHOT_TIMEOUT_MS, isLowPriority: true } as const;
       const run = (launcher: readonly string[]) =>
         runToolOrThrow({ ...this.#context, commandPrefix: launcher }, command, options);
       handle({ image, isRevert: flag === "-a", run, finish: answer, refuse: answer });
     });
+  }
+
+  /** The overlays that were created for this persistent definition, with their backing images. */
+  overlaysIn(xml: string): BackingImages {
+    const found = new Map([...this.#overlays].filter(([path]) => xml.includes(`${path}'`)));
+    for (const { path } of found.values()) {
+      const below = this.#overlays.get(path);
+      if (below !== undefined) found.set(path, below);
+    }
+    return found;
+  }
+
+  /** Call it once the stored definition has them. A merge may change their backing images later. */
+  forgetOverlays(overlays: BackingImages): void {
+    for (const path of overlays.keys()) this.#overlays.delete(path);
+  }
+
+  #creation(type: string, settings: string, target: string): Omit<ImageRequest, "finish" | "refuse"> {
+    const [, format = "", escaped = ""] = /^backing_fmt=(\w+),backing_file=(.*)/.exec(settings) ?? [];
+    const image = escaped.replaceAll(",,", ",");
+    const number = parseInt(image.slice(MOUNTS_DIRECTORY.length + 1), 10);
+    const overlay = withoutPrivatePaths(target);
+    const options = { timeoutMs: CREATE_TIMEOUT_MS, isLowPriority: true } as const;
+    const run = async (commandPrefix: readonly string[]) => {
+      const file = [privatePath(number, overlay), String(vmUser(number))];
+      await runTool(this.#context, ["sh", "-c", CREATE_FOR_USER, "create", ...file], options);
+      const command = ["qemu-img", "create", "-f", type, "-o", settings, target];
+      await runToolOrThrow({ ...this.#context, commandPrefix }, command, options);
+      this.#overlays.set(overlay, { path: withoutPrivatePaths(image), format });
+    };
+    return { image, isRevert: false, overlayIn: `${mountsDirectoryOf(number)}/`, run };
   }
 
   async #installDropIns(): Promise<void> {

@@ -7,6 +7,7 @@ case "$# ${1-} ${2-}" in
   "4 snapshot -"[acd]) ;;
   # Quorate tests whether libvirt may run this file by naming it as an emulator.
   *" -S -no-user-config") echo "quorate-runs: This was only Quorate's test of its wrapper." >&2; exit 1 ;;
+  "6 create -f") case $5 in backing_fmt=*,backing_file=/run/quorate-storage/*) ;; *) exec qemu-img "$@" ;; esac ;;
   *) exec qemu-img "$@" ;;
 esac
 
@@ -14,6 +15,7 @@ esac
 exec perl -MSocket -e '
   my $socket = shift;
   my (undef, $flag, $snapshot, $image) = @ARGV;
+  ($flag, $image, $snapshot) = ("create $ARGV[2]", @ARGV[4, 5]) if $ARGV[0] eq "create";
   my ($node, $answer) = (undef, "pass");
   if (socket($node, AF_UNIX, SOCK_STREAM, 0) && connect($node, pack_sockaddr_un($socket))) {
     syswrite $node, "$flag\n$image\n$snapshot\0";

@@ -1,9 +1,12 @@
 /** Finds out whether the files and logical volumes of VMs exist. libvirt has no event for the deletion of a volume. */
+import { keepSnapshots } from "../definition/running-disks.ts";
 import { fileStampOf } from "../hypervisor/status-files.ts";
 import { FileProbe } from "../offers/system-facts.ts";
 import { listPhysicalVolumes, listVolumes } from "../storage/san/lvm.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { inHostMounts } from "../tools/host-mounts.ts";
+import { runTool } from "../tools/run-tool.ts";
+import { droppedFiles } from "./external-snapshots.ts";
 
 export interface DiskPlace {
   readonly path: string;
@@ -17,6 +20,14 @@ const LVM_BACKUPS = "/etc/lvm/backup";
 const LIST_EVERY_MS = 60_000;
 /** Such a UUID begins with `LVM-` and that of the volume group. */
 const GROUP_LENGTH = 36;
+const LISTING_LIMIT_MS = 10_000;
+/** Succeeds if only the first of the files exists. It lists their directories, because NFS answers a stat from its cache. */
+const ONLY_FIRST_SCRIPT = String.raw`for my $index (0 .. $#ARGV) {
+  my ($directory, $name) = $ARGV[$index] =~ m{^(.*/)(.*)}s or exit 1;
+  opendir(my $listing, $directory) or exit 1;
+  my @names = readdir $listing or exit 1;
+  exit 1 if (grep { $_ eq $name } @names) xor $index == 0;
+}`;
 
 export class DiskPresence {
   readonly #context: HostContext;
@@ -41,6 +52,28 @@ export class DiskPresence {
     for (const { path, volume } of wanted)
       if (volumes?.has(volume.slice(0, GROUP_LENGTH)) === true) found.set(path, volumes.has(volume));
     return found;
+  }
+
+  /**
+   * Returns the top images of `before` that are certainly deleted, and for which `xml` has a file that exists. Only the
+   * VM's host can tell. Throws QuorateError if a file server does not answer.
+   */
+  async deletedOverlays(xml: string, before: string): Promise<string[]> {
+    const deleted: string[] = [];
+    for (const { top, dropped } of droppedFiles(xml, before)) {
+      const command = ["perl", "-e", ONLY_FIRST_SCRIPT, "--", top, ...dropped];
+      const { exitCode } = await runTool(inHostMounts(this.#context), command, {
+        timeoutMs: LISTING_LIMIT_MS,
+      });
+      if (exitCode === 0) deleted.push(...dropped.slice(0, 1));
+    }
+    return deleted;
+  }
+
+  /** Like `keepSnapshots`, except for the overlays that libvirt has merged and deleted. */
+  async keepExistingSnapshots(xml: string, before: string): Promise<string | null> {
+    if (keepSnapshots(xml, before) === null) return null;
+    return keepSnapshots(xml, before, await this.deletedOverlays(xml, before));
   }
 
   /** Lists the groups too, because a group that this host cannot reach says nothing about its volumes. */

@@ -1,6 +1,9 @@
-import { QuorateError, quotedForShell } from "@quorate/contracts";
-import { keepSnapshots } from "../definition/running-disks.ts";
+import { QuorateError } from "@quorate/contracts";
+import { withBackingImages } from "../storage/backing-images.ts";
+import { restoreDisks } from "../storage/kinds.ts";
+import type { BackingImages } from "../storage/storage-kind.ts";
 import { isOnlyNewChain } from "./compare-definitions.ts";
+import type { DiskPresence } from "./disk-presence.ts";
 import { editedDefinition } from "./persistent-definition.ts";
 
 interface Edit {
@@ -9,13 +12,21 @@ interface Edit {
   readonly after: string;
   /** The XML of the running VM. */
   readonly live: string | undefined;
+  /** libvirt names no backing image for the first overlay of a stopped VM. */
+  readonly overlays: BackingImages;
 }
 
 /** Returns an edit as `vm define` takes it, or null if the record follows it by itself. Throws QuorateError to refuse it. */
-export function editToStore(vm: string, { before, after, live }: Edit): string | null {
+export async function editToStore(
+  { before, after, live, overlays }: Edit,
+  presence: Pick<DiskPresence, "keepExistingSnapshots">,
+): Promise<string | null> {
   if (live !== undefined && isOnlyNewChain(before, after, live)) return null;
-  if (live !== undefined || keepSnapshots(after, before) === null) return editedDefinition(after);
+  const edited = withBackingImages(editedDefinition(after), overlays);
+  if (live !== undefined || (await presence.keepExistingSnapshots(edited, restoreDisks(before))) === null)
+    return edited;
   // Nothing shows that the snapshot was merged, and `vm define` would silently put it back on top.
-  const message = `It drops an external snapshot of a stopped VM. If that is merged: quorate vm forget ${quotedForShell(vm)}, and define the file.`;
+  const message =
+    "It drops an external snapshot of a stopped VM. Its overlay may still have data. If that is merged, delete it and repeat the edit.";
   throw new QuorateError("UNSAFE", message, "");
 }

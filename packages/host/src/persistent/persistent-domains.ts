@@ -18,8 +18,10 @@ const TIMEOUT_MS = 30_000;
 const OUTPUT_LIMIT_BYTES = 33_554_432;
 /** How many entries one virsh prints. */
 const BATCH_SIZE = 100;
-/** A revert reads the guest's whole memory from its disk. */
-const START_WAIT = { everyMs: 100, limitMs: 1_800_000 };
+/** A revert reads the guest's whole memory from its disk, and merging an overlay can take hours. */
+const START_WAIT = { everyMs: 100, limitMs: 86_400_000 };
+/** VIR_DOMAIN_SHUTOFF with VIR_DOMAIN_SHUTOFF_SHUTDOWN. */
+const SHUT_DOWN = /state\.state=5\s+state\.reason=1\b/;
 const DUMP_FLAGS = { snapshot: "--security-info", checkpoint: "--no-domain" };
 
 /** Its calls throw as documented on `Hypervisor`. */
@@ -72,13 +74,20 @@ export class PersistentDomains {
     await this.#virsh("managedsave-remove", uuid);
   }
 
-  /** Waits for a start that another tool has begun, and returns whether the domain has a process then. */
-  async awaitStart(uuid: string, signal: AbortSignal): Promise<boolean> {
+  /**
+   * Waits for a start that another tool has begun. To delete an external snapshot, libvirt starts a paused process and
+   * ends it without an event, which gives `shut-down`.
+   */
+  async awaitStart(uuid: string, signal: AbortSignal): Promise<"started" | "shut-down" | "gone"> {
     const found = await poll(async () => {
       if (signal.aborted) throw unanswered("start", 0);
       try {
-        const states = parseDomainStates(await this.#virsh("domstats", "--state", uuid));
-        return states.some(({ process }) => process === "starting" || process === "between") ? null : states;
+        const text = await this.#virsh("domstats", "--state", uuid);
+        const process = parseDomainStates(text)[0]?.process;
+        if (process === undefined) return SHUT_DOWN.test(text) ? "shut-down" : "gone";
+        return process === "running" || (process === "paused" && !(await this.#hasJob(uuid)))
+          ? "started"
+          : null;
       } catch (error) {
         // libvirt does not answer during some stages of a start.
         if (error instanceof QuorateError && error.code === "HYPERVISOR_DOWN") return null;
@@ -86,7 +95,14 @@ export class PersistentDomains {
       }
     }, START_WAIT);
     if (found === null) throw unanswered("start", START_WAIT.limitMs);
-    return found.length > 0;
+    return found;
+  }
+
+  /** libvirt fails to describe the job of a snapshot, and so it does for a domain that has just ended. */
+  async #hasJob(uuid: string): Promise<boolean> {
+    return !/^Job type:\s+None|^Operation:\s+Backup/m.test(
+      await this.#virsh("domjobinfo", uuid).catch(() => ""),
+    );
   }
 
   async catalog(uuid: string): Promise<SnapshotCatalog> {

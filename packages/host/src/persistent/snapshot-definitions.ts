@@ -5,10 +5,14 @@ import { domainText, parseDomain } from "../definition/parse-domain.ts";
 import { disksOf } from "../definition/running-disks.ts";
 import { parseLibvirtXml, textAt } from "../definition/xml-elements.ts";
 import { restoreBootFiles } from "../hypervisor/boot-files.ts";
+import { withBackingImages } from "../storage/backing-images.ts";
 import { restoreDisks, withMarksOf } from "../storage/kinds.ts";
 import { marksOf } from "../storage/marks.ts";
+import { withoutPrivatePaths } from "../storage/nfs/exports.ts";
 import { DEVICE_DIRECTORY, deviceOf, setSource } from "../storage/replicated/replicated.ts";
+import type { BackingImages } from "../storage/storage-kind.ts";
 import { unpreparedPart } from "./compare-definitions.ts";
+import { namedBackingImages } from "./external-snapshots.ts";
 import { persistentDefinition, SOURCE, withoutPreparation } from "./persistent-definition.ts";
 
 /**
@@ -20,19 +24,24 @@ export function preparedSnapshot(
   stored: string,
   resolve: (definition: string) => Promise<string>,
 ): Promise<string> {
-  const name = textAt(parseDomain(stored, SOURCE), "name");
-  return withDefinitions(xml, async (domain) => {
+  const current = parseDomain(stored, SOURCE);
+  const name = textAt(current, "name");
+  // A start on NFS needs whole chains, and libvirt drops them from a snapshot when it deletes the parent.
+  const backing: BackingImages = marksOf(current, "nfs").length > 0 ? namedBackingImages(current) : new Map();
+  // libvirt opens the memory's file before the hook, when the VM's own mount is missing or about to be replaced.
+  return withDefinitions(xml.replace(/^ {2}<memory .*/m, withoutPrivatePaths), async (domain) => {
     const hasName = textAt(domain, "name") === name;
     for (const each of children(domain, "name")) each.textContent = name;
     const text = domainText(domain);
-    const prepared = persistentDefinition(withMarksOf(stored, await resolve(withOwnPaths(domain, stored))));
+    const own = withBackingImages(await resolve(withOwnPaths(domain, stored)), backing);
+    const prepared = persistentDefinition(withMarksOf(stored, own));
     return hasName && unpreparedPart(text, prepared) === null ? null : prepared;
   });
 }
 
 /** Returns the snapshot as plain libvirt can revert to it, and byte for byte if it can already. */
 export function plainSnapshot(xml: string, stored: string): Promise<string> {
-  return withDefinitions(xml, (domain) => {
+  return withDefinitions(withoutPrivatePaths(xml), (domain) => {
     const text = domainText(domain);
     const plain = withoutPreparation(restoreBootFiles(withOwnPaths(domain, stored), stored));
     return Promise.resolve(plain === text ? null : plain);

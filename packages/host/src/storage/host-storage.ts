@@ -142,6 +142,10 @@ export class HostStorage {
     for (const { driver, used } of this.#usedBy(vm)) await driver.confine?.(used);
   }
 
+  async showReadOnly(vm: DefinedVm): Promise<void> {
+    for (const { driver, used } of this.#usedBy(vm)) await driver.showReadOnly?.(used);
+  }
+
   async reconnect(vm: DefinedVm): Promise<void> {
     for (const { driver, used } of this.#usedBy(vm)) await driver.reconnect?.(used);
   }

@@ -175,6 +175,8 @@ export interface StorageDriver {
   prepare(vm: StorageVm, arrival: Arrival): Promise<void>;
   /** What `prepare` has found in the images' headers, and libvirt must be told. It does no I/O. */
   backingImages?(number: number): BackingImages;
+  /** Lets libvirt find the images of a stopped VM, until the next `prepare`. It names an overlay only after a file that exists. */
+  showReadOnly?(vm: StorageVm): Promise<void>;
   /** Called once the instance's process exists, and before its guest first runs. A kind that has it starts VMs paused. */
   confine?(vm: StorageVm): Promise<void>;
   /** Called when the storage gate of a surviving instance has opened again, and before it is resumed after a pause. */

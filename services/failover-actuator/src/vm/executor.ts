@@ -42,7 +42,7 @@ export interface VmDeps {
   guard(): Pick<GuardWatch, "whileStarting" | "expectArrival">;
   followsTools(): boolean;
   domains(): Pick<Domains, "prepareBoot" | "prepareHold" | "prepareMigration">;
-  toolStarts(): Pick<ToolStarts, "start">;
+  toolStarts(): Pick<ToolStarts, "start" | "definitionFor">;
   toolSnapshots(): Pick<ToolSnapshots, "isWaiting">;
   released(): Pick<ReleasedVms, "hasEnded">;
   /** The switch to replicated disks that is in progress. */
@@ -316,7 +316,8 @@ async function start(
     if (runs !== undefined) await deps.hypervisor.copyBootFiles(step.vm, runs.xml);
     return DONE;
   }
-  const { xml, parsed } = await deps.definitions.get(step.record.definition, deps.likelyHolders());
+  const stored = await deps.definitions.get(step.record.definition, deps.likelyHolders());
+  const { xml, parsed } = await deps.toolStarts().definitionFor(step.record, stored);
   const hold = step.record.started?.hold;
   if (hold !== undefined) {
     // libvirt itself starts no domain during a snapshot of it.

@@ -117,6 +117,10 @@ class NfsDriver implements StorageDriver {
     return this.#prepared.get(number) ?? new Map();
   }
 
+  async showReadOnly({ number, marks }: StorageVm): Promise<void> {
+    await this.#shell.run("show", [mountsDirectoryOf(number), ...exportsOf(marks).map(({ path }) => path)]);
+  }
+
   async confine(vm: StorageVm): Promise<void> {
     if (this.#attachments.get(vm.number) !== undefined) return confine(this.#shell, vm);
     if (exportsOf(vm.marks).length === 0) return;

@@ -16,5 +16,6 @@ export const NFS_SCRIPTS = {
   reconnect: read("reconnect"),
   release: read("release"),
   serves: read("serves"),
+  show: read("show"),
   survey: read("survey"),
 };

@@ -87,7 +87,11 @@ export class Definer {
     const deps = this.#deps;
     const all: Staged[] = [];
     const stage = async () => {
-      const definition = await this.#stage(request.xml, request.running === true);
+      const definition = await this.#stage(
+        request.xml,
+        request.running === true,
+        request.basedOn !== undefined,
+      );
       all.push(definition);
       return definition;
     };

@@ -5,7 +5,7 @@ import { lostParts, type NodeId, printable, QuorateError, type VmRecord } from "
 import { serialQueue } from "@quorate/contracts/jobs";
 import { desiredOf, outdatedDiskWarnings, type VmsLoop } from "@quorate/core-vm";
 import { type Hypervisor, keepSnapshots, restoreDisks, type VmDefinition } from "@quorate/host";
-import { resolveDefinition, restoreBootFiles } from "@quorate/host/resources";
+import { type DiskPresence, resolveDefinition, restoreBootFiles } from "@quorate/host/resources";
 import { type PortMarksDeps, withGatedPorts } from "../gates/port-marks.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions, StagedDefinition } from "../inventory/definitions.ts";
@@ -24,6 +24,7 @@ export type StageDeps = KnownRecordDeps &
     readonly definitions: Pick<Definitions, "complete" | "read" | "withConfig" | "stage" | "find" | "get">;
     readonly hypervisor: Pick<Hypervisor, "resources">;
     readonly storage: Pick<VmStorage, "recognise">;
+    readonly presence: Pick<DiskPresence, "keepExistingSnapshots">;
     readonly otherNodes: () => NodeId[];
   };
 
@@ -37,11 +38,13 @@ export interface Staged extends StagedDefinition {
 }
 
 /** Returns a function that stages definitions. They are parsed one at a time, and their disk writes overlap. */
-export function definitionStager(deps: StageDeps): (xml: string, isRunning: boolean) => Promise<Staged> {
+export function definitionStager(
+  deps: StageDeps,
+): (xml: string, isRunning: boolean, isEdit?: boolean) => Promise<Staged> {
   const enqueue = serialQueue();
-  return async (given, isRunning) => {
+  return async (given, isRunning, isEdit = false) => {
     const before = deps.records.desired;
-    const { xml, parsed, warnings, outdated } = await enqueue(() => complete(deps, given, isRunning));
+    const { xml, parsed, warnings, outdated } = await enqueue(() => complete(deps, given, isRunning, isEdit));
     // If the record changed during the completion, the empty digest forces another completion.
     const isSame = desiredOf(before, parsed.name) === desiredOf(deps.records.desired, parsed.name);
     const completedBy = isSame ? knownRecord(deps, parsed.name)?.definition : "";
@@ -49,7 +52,7 @@ export function definitionStager(deps: StageDeps): (xml: string, isRunning: bool
   };
 }
 
-async function complete(deps: StageDeps, given: string, isRunning: boolean) {
+async function complete(deps: StageDeps, given: string, isRunning: boolean, isEdit: boolean) {
   const { definitions, hypervisor, storage, records } = deps;
   // Parsing blocks the event loop, which also renews the leases, so it yields before each definition.
   await yieldToEventLoop();
@@ -59,8 +62,10 @@ async function complete(deps: StageDeps, given: string, isRunning: boolean) {
   const completed = await definitions.complete(marked, "the definition", (name) => uuidOf(deps, name));
   const first = definitions.read(completed, "the definition");
   const current = await currentDefinition(deps, first.name);
-  // The new definition's file may predate the VM's snapshot overlays.
-  const layered = (current === null ? null : keepSnapshots(completed, current)) ?? completed;
+  // The new definition's file may predate the VM's snapshot overlays. An edit comes from the host that sees them.
+  const keep = async (before: string) =>
+    isEdit ? await deps.presence.keepExistingSnapshots(completed, before) : keepSnapshots(completed, before);
+  const layered = (current === null ? null : await keep(current)) ?? completed;
   const followed = current === null ? layered : restoreBootFiles(layered, current);
   const recognised = await storage.recognise(followed, { before: current ?? "" });
   const xml = definitions.withConfig(recognised.xml);

@@ -3,11 +3,13 @@ import { assertNever, type DomainBaseline, type Issuer, type NodeId, QuorateErro
 import { type ChangeStep, definitionSerial, type DomainOutcome } from "@quorate/core-vm";
 import type { Hypervisor } from "@quorate/host";
 import {
+  type DiskPresence,
   type DomainReader,
   editToStore,
   isAsWritten,
   persistentDefinition,
   type PersistentDomains,
+  type QemuImgWrapper,
   unpreparedPart,
 } from "@quorate/host/resources";
 import { changedMeanwhile } from "../commands/cluster-define.ts";
@@ -26,6 +28,8 @@ export interface ChangeDeps extends HandBackDeps {
   readonly definer: Pick<Definer, "define">;
   readonly kept: KeptDefinitions;
   readonly snapshots: SnapshotSync;
+  readonly presence: DiskPresence;
+  readonly wrapper: Pick<QemuImgWrapper, "overlaysIn" | "forgetOverlays">;
   issuer(command: string): Issuer;
 }
 
@@ -58,6 +62,11 @@ async function perform(
     case "store-edit":
       return await storeEdit(deps, step, xml ?? "");
     case "keep": {
+      const before = baselines.of(step).xml ?? "";
+      if (step.ifReverted && (await deps.presence.deletedOverlays(xml ?? "", before)).length > 0) {
+        const outcome = await storeEdit(deps, { ...step, kind: "store-edit", ...step.ifReverted }, xml ?? "");
+        if (outcome.kind !== "refused") return outcome;
+      }
       const path = await deps.kept.keep(vm, xml ?? "", step.as);
       await baselines.update(step, { xml, definition: null });
       return { kind: "kept", path };
@@ -97,10 +106,14 @@ async function storeEdit(deps: ChangeDeps, step: Step<"store-edit">, xml: string
   const { node, reader, definer, baselines, issuer } = deps;
   const { vm, basedOn } = step;
   const live = await reader.liveXml(vm);
+  const overlays = deps.wrapper.overlaysIn(xml);
   const change: Partial<DomainBaseline> = { xml };
   let outcome: DomainOutcome = { kind: "done" };
   try {
-    const edited = editToStore(vm, { before: baselines.of(step).xml ?? xml, after: xml, live });
+    const edited = await editToStore(
+      { before: baselines.of(step).xml ?? xml, after: xml, live, overlays },
+      deps.presence,
+    );
     if (edited !== null) {
       if (basedOn === null) throw changedMeanwhile(vm);
       change.definition = null;
@@ -118,6 +131,7 @@ async function storeEdit(deps: ChangeDeps, step: Step<"store-edit">, xml: string
     if (!(error instanceof QuorateError)) throw error;
     return { kind: "refused", error: stepFailure(error).error };
   }
+  deps.wrapper.forgetOverlays(overlays);
   await baselines.update(step, change);
   return outcome;
 }

@@ -93,6 +93,11 @@ export class Domains {
     this.loop.onStartRefused(uuid);
   }
 
+  /** Whether libvirt may still have the definition that a failed revert has left. */
+  isSuspect(vm: string): boolean {
+    return this.loop.state.domains[this.#uuidOf(vm)]?.isSuspect === true;
+  }
+
   /** Resolves when what tools have changed so far has been dealt with, or cannot be. It never rejects. */
   storeEdits(vm: string): Promise<void> {
     return this.requireCurrent(this.#uuidOf(vm)).catch(() => undefined);

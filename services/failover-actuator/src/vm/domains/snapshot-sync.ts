@@ -73,7 +73,8 @@ export class SnapshotSync {
       const entry = await this.#prepared(stored, definition);
       const isCurrent = entry.kind === "snapshot" && entry.name === current;
       if (known.get(keyOf(entry)) === entry.xml && (!isCurrent || local.current === current)) continue;
-      await persistent.redefine(domain.uuid, entry, isCurrent);
+      // Making it current once more would erase its overlays, and the next revert would delete its child's images instead.
+      await persistent.redefine(domain.uuid, entry, isCurrent && local.current !== current);
       written.add(keyOf(entry));
     }
     if (written.size + surplus.length === 0)

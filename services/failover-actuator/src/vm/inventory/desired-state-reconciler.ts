@@ -9,7 +9,8 @@ import {
 } from "@quorate/contracts";
 import { BackgroundJob } from "@quorate/contracts/jobs";
 import { CommandApplier, Upkeep, type VmsLoop } from "@quorate/core-vm";
-import { type Hypervisor, keepSnapshots } from "@quorate/host";
+import type { Hypervisor } from "@quorate/host";
+import type { DiskPresence } from "@quorate/host/resources";
 import type { ClusterRecords } from "./cluster-records.ts";
 import { type Definitions, type KnownDefinition, settingsOfDefinition } from "./definitions.ts";
 import type { GateRuleset } from "../gates/ruleset.ts";
@@ -23,6 +24,7 @@ interface Deps {
   readonly definitions: Definitions;
   readonly ruleset: Pick<GateRuleset, "addVm">;
   readonly hypervisor: Pick<Hypervisor, "autostarting" | "setAutostart" | "isAbsent" | "renamePersistent">;
+  readonly presence: Pick<DiskPresence, "keepExistingSnapshots">;
   otherNodes(): readonly NodeId[];
   logFailure(error: unknown, what: string): void;
 }
@@ -117,7 +119,8 @@ export class DesiredStateReconciler {
       return known;
     }
     const ran = await definitions.find(previous.definition, otherNodes()).catch(() => null);
-    const followed = ran === null ? null : keepSnapshots(known.xml, ran.xml);
+    const followed =
+      ran === null ? null : await this.#deps.presence.keepExistingSnapshots(known.xml, ran.xml);
     return followed === null ? known : await definitions.add(definitions.withConfig(followed));
   }
 

@@ -1,4 +1,5 @@
 import { QuorateError } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import { planImageCommand } from "@quorate/core-vm";
 import {
   type ImageRequest,
@@ -28,6 +29,7 @@ interface Session {
 /** A snapshot need not have every disk, so the request for the last one may never come. */
 const NEXT_DISK_MS = 3000;
 const END_RETRY_MS = 5000;
+const END_WAIT = { everyMs: 20, limitMs: 10_000 };
 
 /** Runs libvirt's qemu-img for the snapshot of a stopped VM, under a hold of its disks (ADR 80). */
 export class ToolSnapshots {
@@ -56,6 +58,13 @@ export class ToolSnapshots {
     return this.#sessions.has(vm);
   }
 
+  /** Ends a hold that waits for another disk. libvirt has begun a start, so none will come. */
+  async endHold(vm: string): Promise<void> {
+    const session = this.#sessions.get(vm);
+    if (session?.timer !== undefined) void this.#end(vm, session);
+    await poll(() => !this.#sessions.has(vm), END_WAIT);
+  }
+
   async #take(request: ImageRequest): Promise<void> {
     try {
       request.finish(await this.#carryOut(request));
@@ -68,18 +77,27 @@ export class ToolSnapshots {
   async #carryOut(request: ImageRequest): Promise<"done" | "pass"> {
     const { vmLoop, baselines, released } = this.#deps;
     await baselines.load();
-    const baseline = baselines.all.values().find(({ xml }) => imagesAfter(xml ?? "", request.image) !== null);
+    const { image, overlayIn } = request;
+    const isItsDomain = (xml: string) =>
+      overlayIn === undefined ? imagesAfter(xml, image) !== null : xml.includes(overlayIn);
+    const baseline = baselines.all.values().find(({ xml }) => isItsDomain(xml ?? ""));
     if (baseline?.xml == null) return "pass";
     const { vm, xml, isPlain } = baseline;
     if (isPlain === true) return await released.awaitRemoval(vm).then(() => "pass" as const);
     const hasProcess = (await processStampOf(vm)) !== null;
     const session = this.#sessions.get(vm);
     const hold = session === undefined ? "none" : session.timer === undefined ? "busy" : "idle";
-    const facts = { vm, stored: vmLoop.inventory.find(vm), needsHold: needsWrapper(xml), hasProcess };
+    const facts = {
+      vm,
+      stored: vmLoop.inventory.find(vm),
+      needsHold: overlayIn !== undefined || needsWrapper(xml),
+      hasProcess,
+    };
     const plan = planImageCommand(vmLoop.host, { ...facts, hold }, monotonicUs());
     if (plan === "pass") return plan;
     if (plan !== "hold") throw disksUnavailable(vm, plan.objection);
-    await this.#runUnderHold(vm, request, imagesAfter(xml, request.image) === 0);
+    // In a revert, libvirt goes on to delete the old overlays through the mount of the hold.
+    await this.#runUnderHold(vm, request, overlayIn === undefined && imagesAfter(xml, image) === 0);
     return "done";
   }
 
@@ -98,6 +116,7 @@ export class ToolSnapshots {
 
   /** It never rejects, because libvirt has to learn what has become of the snapshot. */
   async #end(vm: string, session: Session): Promise<void> {
+    clearTimeout(session.timer);
     session.timer = undefined;
     try {
       await session.hold.end();

@@ -27,6 +27,7 @@ import { monotonicUs } from "@quorate/runtime";
 import type { GateRuleset } from "../gates/ruleset.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { ReleasedVms } from "./released-vms.ts";
+import { definitionToStart, type Startable } from "./snapshot-images.ts";
 import { judgeStart } from "./start-obstacles.ts";
 
 interface Deps {
@@ -40,6 +41,8 @@ interface Deps {
   /** Commits that the VM should run, preferably here. Throws QuorateError. */
   requestStart(vm: string, onlyByTool: boolean): Promise<unknown>;
   refused(vm: string): void;
+  isSuspect(vm: string): boolean;
+  endSnapshotHold(vm: string): Promise<void>;
   storeEdits(vm: string): Promise<void>;
   config(): ClusterConfig;
   otherNodes(): NodeId[];
@@ -102,6 +105,12 @@ export class ToolStarts {
     return this.#waiting.has(vm);
   }
 
+  /** What to prepare the storage for. Only a VM that cannot fail over meanwhile may start with other images. */
+  async definitionFor({ vm, onlyByTool }: VmRecord, stored: Startable): Promise<Startable> {
+    const request = onlyByTool && this.#waiting.get(vm);
+    return request === undefined ? stored : await definitionToStart(this.#deps, request, stored);
+  }
+
   /**
    * Starts a VM for whose `prepared` XML everything is set up: by the tool that waits, if it may, or else by `create`.
    * Throws QuorateError.
@@ -136,8 +145,8 @@ export class ToolStarts {
     hypervisor.forgetEnd(vm);
     const done = new AbortController();
     const observe = async () => {
-      if (await persistent.awaitStart(uuid, AbortSignal.any([this.#closing.signal, done.signal])))
-        return "tool";
+      const result = await persistent.awaitStart(uuid, AbortSignal.any([this.#closing.signal, done.signal]));
+      if (result !== "gone") return result === "started" ? "tool" : "tool-ended";
       return (await poll(() => hypervisor.endOf(vm), EVENT_WAIT)) === "destroyed" ? "tool-ended" : null;
     };
     const nextStart = new Promise<Starter>((resolve) => {
@@ -176,6 +185,7 @@ export class ToolStarts {
     const { vmLoop, released, logFailure } = this.#deps;
     const { vm } = request;
     await this.#endPreviousStart(vm);
+    await this.#deps.endSnapshotHold(vm);
     const stored = vmLoop.inventory.find(vm);
     const decider = stored && deciderOfStart(vmLoop.host, stored, monotonicUs());
     if (stored === undefined || decider === "hook") return request.refuse();
@@ -196,11 +206,18 @@ export class ToolStarts {
   async #decide(request: Waiting, stored: StoredRecord): Promise<void> {
     const { vmLoop, hypervisor, definitions, otherNodes, requestStart, storeEdits } = this.#deps;
     const { vm, purpose } = request;
-    const { xml, parsed } = await definitions.get(stored.record.definition, otherNodes());
+    const known = await definitions.get(stored.record.definition, otherNodes());
+    const { xml, parsed } = await definitionToStart(this.#deps, request, known);
     const { obstacle } = await judgeStart(this.#deps, request.xml, parsed, persistentDefinition(xml));
     const hasRun = ["running", "paused"].includes(vmLoop.host.vms[vm]?.instance?.state ?? "");
     const end = hasRun && purpose !== "boot" ? await poll(() => hypervisor.endOf(vm), EVENT_WAIT) : null;
-    const start = { stored: vmLoop.inventory.find(vm) ?? stored, purpose, end, obstacle };
+    const start = {
+      stored: vmLoop.inventory.find(vm) ?? stored,
+      purpose,
+      end,
+      obstacle,
+      hasOtherImages: xml !== known.xml,
+    };
     const { refusal, onlyByTool, requestsStart } = planToolStart(vmLoop.host, start, monotonicUs());
     request.onlyByTool = onlyByTool;
     if (refusal === null || !onlyByTool) vmLoop.toHost({ kind: "tool-start", vm, onlyByTool });

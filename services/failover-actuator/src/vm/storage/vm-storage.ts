@@ -10,6 +10,7 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
+import { coalesced } from "@quorate/contracts/jobs";
 import { samePlacement, type VmOutcome, type VmsLoop, type VmStep, type Inventory } from "@quorate/core-vm";
 import { type DefinedVm, type HostStorage, kindOf } from "@quorate/host";
 import type { GateRuleset } from "../gates/ruleset.ts";
@@ -42,6 +43,10 @@ export class VmStorage {
   #reviewed: readonly QuorateError[] = [];
   #timer: NodeJS.Timeout | undefined;
   #isReviewing = false;
+  /** The definition with which each stopped VM's images were last shown to libvirt, or null if that has failed. */
+  readonly #shown = new Map<VmId, string | null>();
+  /** It never rejects. */
+  readonly showStopped = coalesced(() => this.#showStopped());
 
   constructor(options: VmStorageOptions) {
     this.host = options.host;
@@ -70,7 +75,24 @@ export class VmStorage {
     return [...ofHost, ...this.confinements.problems];
   }
 
+  async #showStopped(): Promise<void> {
+    const { config, vms } = this.#options.loop().host;
+    if (config.followsTools !== true) return;
+    for (const { vm, record, instance } of Object.values(vms)) {
+      if (record?.wanted !== "stopped" || (instance !== null && instance.state !== "ended")) continue;
+      const shown = this.#shown.get(vm);
+      if (shown === null || shown === record.definition) continue;
+      this.#shown.set(vm, record.definition);
+      // A missing mount is reported in this host's offer.
+      await this.#definedBy(record)
+        .then((defined) => this.host.showReadOnly(defined))
+        .catch(() => this.#shown.set(vm, null));
+    }
+  }
+
   async #review(): Promise<void> {
+    for (const [vm, shown] of this.#shown) if (shown === null) this.#shown.delete(vm);
+    void this.showStopped();
     if (this.#isReviewing) return;
     this.#isReviewing = true;
     const { logFailure } = this.#options;
@@ -174,6 +196,8 @@ export class VmStorage {
     this.confinements.ended(vm);
     const number = this.#options.ruleset.numberOf(vm);
     if (number !== undefined) await this.host.release(number);
+    this.#shown.delete(vm);
+    void this.showStopped();
   }
 
   /** Follows a renewal that opened the storage gates of these VMs. It does not wait, because the next renewal must not. */

@@ -1,6 +1,6 @@
 import type { VmsLoop, VmsSettings } from "@quorate/core-vm";
 import { HostStorage, type Hypervisor, type StorageProbe, type VmGate } from "@quorate/host";
-import type { DiskHolds } from "@quorate/host/resources";
+import type { DiskHolds, DiskPresence } from "@quorate/host/resources";
 import { monotonicUs } from "@quorate/runtime";
 import type { VmDrivers } from "../../drivers.ts";
 import { heardHostsHave } from "../compat/heard-hosts.ts";
@@ -22,6 +22,7 @@ import type { Basics, VmSubsystemOptions } from "./basics.ts";
 export interface HostParts {
   readonly hypervisor: Hypervisor;
   readonly holds: DiskHolds;
+  readonly presence: DiskPresence;
   readonly gate: VmGate;
   readonly ruleset: GateRuleset;
   readonly store: RecordStore;
@@ -104,6 +105,7 @@ export function createHostParts(
 
   return {
     hypervisor,
+    presence: drivers.diskPresence(),
     holds: drivers.diskHolds(context.runDir),
     gate,
     ruleset,

@@ -46,6 +46,7 @@ export function createLibvirtToolParts(
     persistent: drivers.persistentDomains(settings.machines),
     baselines: new Baselines(context.stateDir),
     kept: new KeptDefinitions(context.stateDir),
+    wrapper: drivers.qemuImgWrapper(),
     released: new ReleasedVms(parts),
   };
   const { vmLoop, records, guard, upkeep, replicated, offers } = parts;
@@ -82,14 +83,15 @@ export function createLibvirtToolParts(
     startGuard: drivers.startGuard(),
     requestStart: (vm, onlyByTool) => acceptCommand(parts, vm, { ...start, onlyByTool, by: issuer("start") }),
     refused: (vm) => domains.afterRefusedStart(vm),
+    isSuspect: (vm) => domains.isSuspect(vm),
+    endSnapshotHold: (vm) => toolSnapshots.endHold(vm),
     storeEdits: (vm) => domains.storeEdits(vm),
   });
   const toolSnapshots = new ToolSnapshots({
     ...shared,
-    wrapper: drivers.qemuImgWrapper(),
     changeHold: (vm, action, id) => changeHold(parts, { vm, action, id, by: issuer("snapshot") }),
     launcher: (vm, id) => holdLauncher(parts, vm, id).launcher,
   });
-  const missingDisks = new MissingDisks({ ...shared, presence: drivers.diskPresence() });
+  const missingDisks = new MissingDisks(shared);
   return { definer, domains, toolStarts, toolSnapshots, released: shared.released, missingDisks };
 }

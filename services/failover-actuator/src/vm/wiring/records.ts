@@ -23,7 +23,12 @@ interface Later {
 export function createRecordParts(
   { context, bus }: Pick<VmSubsystemOptions, "context" | "bus">,
   { otherNodes, logReason, logFailure }: Pick<Basics, "otherNodes" | "logReason" | "logFailure">,
-  { hypervisor, ruleset, definitions }: Pick<HostParts, "hypervisor" | "ruleset" | "definitions">,
+  {
+    hypervisor,
+    ruleset,
+    definitions,
+    presence,
+  }: Pick<HostParts, "presence" | "hypervisor" | "ruleset" | "definitions">,
   vmLoop: VmsLoop,
   later: () => Later,
 ): RecordParts {
@@ -43,6 +48,7 @@ export function createRecordParts(
     records,
     definitions,
     ruleset,
+    presence,
     hypervisor,
     otherNodes,
     logFailure,

@@ -30,6 +30,7 @@ export function subscribeComponents(
     desiredReconciler,
     replicated,
     domains,
+    storage,
   }: VmComponents,
 ): BusSubscription[] {
   hypervisor.onChange((what) => {
@@ -58,6 +59,7 @@ export function subscribeComponents(
       offers.onReport(report);
       images.onReport(report);
       if (report.node === node) domains.loop.review();
+      if (report.node === node) void storage.showStopped();
       firmware.onReport(report);
       replicated.copies.follow();
     }),

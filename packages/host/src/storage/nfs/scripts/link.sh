@@ -9,6 +9,8 @@ mkdir -p "${directory%/*}"
 # The release of a crashed predecessor may still be running, and would remove what is created here.
 exec 9>"$directory.lock"
 flock --wait 10 9
+# show.sh makes this link for a stopped VM.
+[ ! -L "$directory" ] || rm "$directory"
 mkdir -p "$directory"
 [ ! -e "$namespace" ] || { echo "$namespace is still there" >&2 && exit 1; }
 

@@ -12,7 +12,7 @@ flock --wait 45 9
 if [ -e "/proc/sys/net/ipv4/conf/$link" ]; then ip link delete "$link"; fi
 
 # libvirt examines each image when the instance ends, and would hang in a mount without a link. Now it finds no such file.
-[ ! -e "$directory" ] || mv "$directory" "$(mktemp -d "$directory.old.XXXXXX")/"
+[ ! -e "$directory" ] || [ -L "$directory" ] || mv "$directory" "$(mktemp -d "$directory.old.XXXXXX")/"
 
 # The innermost mount comes first.
 mounts() {

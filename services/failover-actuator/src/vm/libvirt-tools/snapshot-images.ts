@@ -1,0 +1,29 @@
+import type { VmDefinition } from "@quorate/host";
+import { type StartRequest, withImagesOf } from "@quorate/host/resources";
+import { type Definitions, type KnownDefinition, storagesOf } from "../inventory/definitions.ts";
+
+export type Startable = Pick<KnownDefinition, "xml" | "parsed">;
+
+interface Deps {
+  readonly definitions: Pick<Definitions, "read">;
+  isSuspect(vm: string): boolean;
+  otherUserOf(parsed: VmDefinition): Promise<string | undefined>;
+}
+
+/** Gives the stored definition the images of an external snapshot, if its placement and its fence cover them too. */
+export async function definitionToStart(
+  deps: Deps,
+  request: StartRequest,
+  stored: Startable,
+): Promise<Startable> {
+  // After a failed revert, libvirt would boot from the snapshot's image itself.
+  if (request.purpose !== "unknown" || deps.isSuspect(request.vm)) return stored;
+  const xml = withImagesOf(request.xml, stored.xml);
+  if (xml === null) return stored;
+  const parsed = deps.definitions.read(xml, request.vm);
+  // A file that needs no preparation is listed by its path.
+  const isCovered =
+    storagesOf(parsed).every((name) => name.startsWith("/") || storagesOf(stored.parsed).includes(name)) &&
+    (parsed.obstacles.length === 0 || stored.parsed.obstacles.length > 0);
+  return isCovered && (await deps.otherUserOf(parsed)) === undefined ? { xml, parsed } : stored;
+}
