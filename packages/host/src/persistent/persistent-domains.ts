@@ -85,7 +85,7 @@ export class PersistentDomains {
         const text = await this.#virsh("domstats", "--state", uuid);
         const process = parseDomainStates(text)[0]?.process;
         if (process === undefined) return SHUT_DOWN.test(text) ? "shut-down" : "gone";
-        return process === "running" || (process === "paused" && !(await this.#hasJob(uuid)))
+        return process === "running" || (process === "paused" && !(await this.hasJob(uuid)))
           ? "started"
           : null;
       } catch (error) {
@@ -98,8 +98,8 @@ export class PersistentDomains {
     return found;
   }
 
-  /** libvirt fails to describe the job of a snapshot, and so it does for a domain that has just ended. */
-  async #hasJob(uuid: string): Promise<boolean> {
+  /** A backup does not count. libvirt fails to describe the job of a snapshot, and so it does for a domain that has just ended. */
+  async hasJob(uuid: string): Promise<boolean> {
     return !/^Job type:\s+None|^Operation:\s+Backup/m.test(
       await this.#virsh("domjobinfo", uuid).catch(() => ""),
     );

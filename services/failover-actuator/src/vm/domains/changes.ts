@@ -1,6 +1,13 @@
 /** Carries out the changes of persistent domains that the core orders. */
 import { assertNever, type DomainBaseline, type Issuer, type NodeId, QuorateError } from "@quorate/contracts";
-import { type ChangeStep, definitionSerial, type DomainOutcome } from "@quorate/core-vm";
+import { poll } from "@quorate/contracts/jobs";
+import {
+  type ChangeStep,
+  definitionSerial,
+  type DomainOutcome,
+  desiredOf,
+  type Inventory,
+} from "@quorate/core-vm";
 import type { Hypervisor } from "@quorate/host";
 import {
   type DiskPresence,
@@ -14,6 +21,8 @@ import {
 } from "@quorate/host/resources";
 import { changedMeanwhile } from "../commands/cluster-define.ts";
 import type { Definer } from "../commands/define.ts";
+import type { ClusterRecords } from "../inventory/cluster-records.ts";
+import type { Definitions } from "../inventory/definitions.ts";
 import { stepFailure } from "../step-failure.ts";
 import { NO_CATALOG } from "./baselines.ts";
 import type { KeptDefinitions } from "./kept-definitions.ts";
@@ -28,6 +37,9 @@ export interface ChangeDeps extends HandBackDeps {
   readonly definer: Pick<Definer, "define">;
   readonly kept: KeptDefinitions;
   readonly snapshots: SnapshotSync;
+  readonly inventory: Inventory;
+  readonly records: ClusterRecords;
+  readonly definitions: Definitions;
   readonly presence: DiskPresence;
   readonly wrapper: Pick<QemuImgWrapper, "overlaysIn" | "forgetOverlays">;
   issuer(command: string): Issuer;
@@ -36,6 +48,7 @@ export interface ChangeDeps extends HandBackDeps {
 type Step<Kind> = ChangeStep & { kind: Kind };
 
 const OUTDATED = { kind: "outdated" } as const;
+const FOLLOW_WAIT = { everyMs: 200, limitMs: 2000 };
 
 /** Throws QuorateError. */
 export async function changeDomain(deps: ChangeDeps, step: ChangeStep): Promise<DomainOutcome> {
@@ -114,7 +127,12 @@ async function storeEdit(deps: ChangeDeps, step: Step<"store-edit">, xml: string
       { before: baselines.of(step).xml ?? xml, after: xml, live, overlays },
       deps.presence,
     );
-    if (edited !== null) {
+    if (edited === null) {
+      const followed = await poll(() => definitionWithChain(deps, step, xml), FOLLOW_WAIT);
+      // The record follows only a VM that runs.
+      if (followed === null && (await reader.liveXml(vm)) === undefined) return OUTDATED;
+      if (followed !== null && baselines.of(step).definition !== null) change.definition = followed;
+    } else {
       if (basedOn === null) throw changedMeanwhile(vm);
       change.definition = null;
       const { obstacles } = await definer.define({
@@ -144,6 +162,17 @@ async function afterCollision(
   return lost === null ? OUTDATED : { kind: "kept", path: await kept.keep(vm, lost, "undone") };
 }
 
+/** Returns the stored definition if it has followed the images of `xml`, and no command has replaced it. */
+function definitionWithChain(
+  deps: ChangeDeps,
+  { vm, basedOn }: Step<"store-edit">,
+  xml: string,
+): string | null {
+  const known = deps.definitions.peek(deps.inventory.find(vm)?.record.definition ?? "");
+  if (known === undefined || basedOn !== definitionSerial(desiredOf(deps.records.desired, vm))) return null;
+  return unpreparedPart(xml, persistentDefinition(known.xml)) === null ? known.digest : null;
+}
+
 async function define(
   deps: ChangeDeps,
   step: Step<"define">,
@@ -155,6 +184,9 @@ async function define(
   // The VM has just got another UUID, under which it is defined next.
   if (parsed.uuid !== uuid) return OUTDATED;
   const written = persistentDefinition(deps.storage.host.withBackingImages({ vm, xml }));
+  // libvirt 11.3 crashes if a definition replaces the one whose disks a snapshot is changing.
+  if (step.seen !== null && (await reader.liveXml(vm)) !== undefined && (await persistent.hasJob(uuid)))
+    throw new QuorateError("MACHINE_BUSY", `libvirt is busy with ${vm}.`, "It is tried again automatically.");
   if (step.seen !== null && !(await reader.hasDefinition(uuid, step.seen))) return OUTDATED;
   const baseline = baselines.of(step);
   await baselines.update(step, { xml: null });
