@@ -20,6 +20,12 @@ export function serveStartRequests(
   return serveRequests(path, ([head = "", ...xml], answer) => {
     const [vm = "", word] = head.split("\t");
     const purpose = word === "boot" || word === "restore" ? word : "unknown";
-    handle({ vm, purpose, xml: xml.join("\n"), allow: () => answer("start"), refuse: (text = "list") => answer(text) });
+    handle({
+      vm,
+      purpose,
+      xml: xml.join("\n"),
+      allow: () => answer("start"),
+      refuse: (text = "list") => answer(text),
+    });
   });
 }

@@ -13,7 +13,7 @@ export type DomainPlan = {
 };
 
 export function domainXml({ name, disk, hasAppArmor, serialFile, firmware }: DomainPlan): string {
-  const loader = firmware === undefined ? "" : `<loader type='rom'>${firmware}</loader>`;
+  const loader = firmware === undefined ? "" : `<loader type='rom' readonly='yes'>${firmware}</loader>`;
   const serial =
     serialFile === undefined ? "" : `<serial type='file'><source path='${serialFile}' append='on'/></serial>`;
   return `<domain type='qemu'>

@@ -1,4 +1,5 @@
 /** VMs whose firmware only halts, each with one disk. They cost their host no CPU time once they run. */
+import type { ShellHost } from "../test-bed.ts";
 import { domainXml } from "./domain-xml.ts";
 import type { EmulatedHost } from "./emulated-host.ts";
 import type { StorageBed } from "./storage-bed.ts";
@@ -6,7 +7,7 @@ import type { StorageBed } from "./storage-bed.ts";
 const FIRMWARE = "/usr/share/qemu/halt.bin";
 
 /** Returns its path on every host. */
-export async function installHaltingFirmware(bed: StorageBed): Promise<string> {
+export async function installHaltingFirmware(bed: { readonly hosts: readonly ShellHost[] }): Promise<string> {
   // 0364 is the instruction HLT.
   await Promise.all(
     bed.hosts.map((each) => each.run(`head -c 64K /dev/zero | tr '\\0' '\\364' > ${FIRMWARE}`)),

@@ -1,7 +1,6 @@
 /** Scripts that take, revert and delete external snapshots of the VM `layers`. Each fails unless its disk has the right data. */
 import { domainXml } from "../../src/emulated/domain-xml.ts";
 
-const FIRMWARE = "/usr/share/qemu/halt.bin";
 /** The guest only halts, so QEMU writes for it. `stored` waits until the cluster has libvirt's top image. */
 const FUNCTIONS = `set -ex
 top() { virsh -q domblklist layers "$@" | awk '{ print $2 }'; }
@@ -22,9 +21,9 @@ export function withLayers(script: string): string {
   return FUNCTIONS + script;
 }
 
-export function defineLayers(directory: string, hasAppArmor: boolean): string {
+export function defineLayers(directory: string, firmware: string): string {
   const disk = { type: "file", source: `<source file='${directory}/layers.qcow2'/>` } as const;
-  const xml = domainXml({ name: "layers", disk, hasAppArmor, firmware: FIRMWARE }).replace("'raw'", "'qcow2'");
+  const xml = domainXml({ name: "layers", disk, hasAppArmor: true, firmware }).replace("'raw'", "'qcow2'");
   return withLayers(`qemu-img create -f qcow2 ${directory}/layers.qcow2 64M
 quorate vm define --stopped - <<'END'\n${xml}END\nis stopped`);
 }
@@ -48,7 +47,7 @@ virsh snapshot-revert layers one; has 1; write 4; virsh snapshot-revert layers t
   {
     title: "reverts the stopped VM, without and with its memory",
     script: `virsh snapshot-create-as layers disk --disk-only; write 5; virsh destroy layers; is stopped; old=$(top)
-virsh snapshot-revert layers disk; stored; is stopped; has 2; ! ls "$(dirname $old)"/* | grep -x $old || false
+virsh snapshot-revert layers disk; stored; is stopped; has 2; test -z "$(find "$(dirname $old)" -path $old)"
 virsh snapshot-revert layers two; has 2; virsh snapshot-delete layers disk; stored; is running`,
   },
   {
