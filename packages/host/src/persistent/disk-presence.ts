@@ -32,6 +32,8 @@ const ONLY_FIRST_SCRIPT = String.raw`for my $index (0 .. $#ARGV) {
 export class DiskPresence {
   readonly #context: HostContext;
   readonly #files: FileProbe;
+  /** By VM. */
+  readonly #merged = new Map<string, string[]>();
   #listed: { stamp: string; volumes: ReadonlySet<string> | null } = { stamp: "", volumes: null };
 
   constructor(context: HostContext) {
@@ -61,13 +63,34 @@ export class DiskPresence {
   async deletedOverlays(xml: string, before: string): Promise<string[]> {
     const deleted: string[] = [];
     for (const { top, dropped } of droppedFiles(xml, before)) {
-      const command = ["perl", "-e", ONLY_FIRST_SCRIPT, "--", top, ...dropped];
+      const merged = [...this.#merged.values()].flat();
+      const command = [
+        "perl",
+        "-e",
+        ONLY_FIRST_SCRIPT,
+        "--",
+        top,
+        ...dropped.filter((path) => !merged.includes(path)),
+      ];
       const { exitCode } = await runTool(inHostMounts(this.#context), command, {
         timeoutMs: LISTING_LIMIT_MS,
       });
       if (exitCode === 0) deleted.push(...dropped.slice(0, 1));
     }
     return deleted;
+  }
+
+  /**
+   * Takes the definitions around a merge. Its overlays count as deleted until the VM runs again: on NFS libvirt deletes them
+   * as the VM's user, who may not be allowed to.
+   */
+  noteMerge(vm: string, before: string, after: string): void {
+    const files = droppedFiles(after, before).flatMap(({ dropped }) => dropped);
+    this.#merged.set(vm, [...(this.#merged.get(vm) ?? []), ...files]);
+  }
+
+  forgetMerges(vm: string): void {
+    this.#merged.delete(vm);
   }
 
   /** Like `keepSnapshots`, except for the overlays that libvirt has merged and deleted. */

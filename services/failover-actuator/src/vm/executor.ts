@@ -98,6 +98,8 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       );
       const gone = step.vms.filter((vm) => !seen.some(({ name }) => name === vm));
       const ends = await endsOf(gone, deps);
+      const stopped = gone.filter((vm) => ["shut-down", "destroyed", "saved"].includes(ends[vm] ?? ""));
+      await Promise.all(stopped.map((vm) => deps.storage.leaveAfterEnd(vm)));
       const copies = seen.map(({ name, state, held, pausedBy, condition }) => {
         const byOthers = held === true && !deps.pauses.has(name);
         return {
@@ -184,6 +186,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       const isInTime = await hypervisor.shutDown(step.vm, Math.round(step.graceUs / 1000), () =>
         deps.storage.abort(step.vm),
       );
+      if (isInTime) await deps.storage.leaveAfterEnd(step.vm);
       return isInTime ? DONE : { kind: "done", forced: true };
     }
     case "migrate-copy":
@@ -342,7 +345,10 @@ async function start(
     if (paused) deps.pauses.add(step.vm);
     await deps.guard().whileStarting(step.vm, () => deps.hypervisor.start(step.vm, own, { paused }));
   });
-  if (starter === "nobody") return { kind: "not-started", vm: step.vm };
+  if (starter === "nobody") {
+    await deps.storage.leaveAfterEnd(step.vm, ["starting"]);
+    return { kind: "not-started", vm: step.vm };
+  }
   if (!paused || starter === "tool-ended") return DONE;
   await deps.ruleset.hookPorts(step.vm);
   await storage.confine(defined);

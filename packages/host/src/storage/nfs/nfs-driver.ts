@@ -34,6 +34,8 @@ const STATE_DIRECTORY = "/run/quorate/nfs";
 const RELEASE_TIMEOUT_MS = 60_000;
 /** The guest is paused meanwhile. */
 const LEAVE_TIMEOUT_MS = 5_000;
+/** The default of Linux, with a margin. */
+const SERVER_LEASE_MS = 100_000;
 const REGRANT_TIMEOUT_MS = 2_000;
 
 interface NfsContext {
@@ -55,6 +57,8 @@ class NfsDriver implements StorageDriver {
   /** Has an entry for each client that this process has prepared, or begun to. */
   readonly #prepared = new Map<number, BackingImages>();
   readonly #preparing = new Map<number, { readonly abort: AbortController; readonly done: Promise<void> }>();
+  /** How long the server may keep the delegations of a client that is gone. Opening their files would block libvirt. */
+  readonly #delegatedUntilMs = new Map<number, number>();
   #sweep: Promise<void> | undefined;
 
   constructor({ host, probe }: NfsContext, stateDirectory: string) {
@@ -101,6 +105,7 @@ class NfsDriver implements StorageDriver {
       if (await this.#hasProcess(number)) return;
       await this.release(number);
     }
+    this.#delegatedUntilMs.delete(number);
     const choice = chooseClient(arrival);
     const servers = [...new Set(exports.map(({ address }) => address))];
     const slot = this.#freeSlot();
@@ -118,6 +123,10 @@ class NfsDriver implements StorageDriver {
   }
 
   async showReadOnly({ number, marks }: StorageVm): Promise<void> {
+    const mayDelegate = exportsOf(marks).some(({ version }) => version !== "3");
+    if (mayDelegate && performance.now() < (this.#delegatedUntilMs.get(number) ?? 0))
+      throw new QuorateError("MACHINE_BUSY", "The NFS server still knows the VM's last client.", "");
+    if (this.#isAttached(number)) return;
     await this.#shell.run("show", [mountsDirectoryOf(number), ...exportsOf(marks).map(({ path }) => path)]);
   }
 
@@ -153,8 +162,9 @@ class NfsDriver implements StorageDriver {
   }
 
   async leave(number: number): Promise<void> {
-    if (this.#isAttached(number))
-      await this.#shell.run("leave", [mountsDirectoryOf(number)], LEAVE_TIMEOUT_MS);
+    if (!this.#isAttached(number)) return;
+    await this.#shell.run("leave", [mountsDirectoryOf(number)], LEAVE_TIMEOUT_MS);
+    this.#delegatedUntilMs.set(number, 0);
   }
 
   async abort(number: number): Promise<void> {
@@ -171,6 +181,8 @@ class NfsDriver implements StorageDriver {
     if (!this.#isAttached(number)) return;
     await this.#removeClient(number);
     this.#attachments.delete(number);
+    if (!this.#delegatedUntilMs.has(number))
+      this.#delegatedUntilMs.set(number, performance.now() + SERVER_LEASE_MS);
     // What remains carries no write, so the guest of a live migration need not wait for its removal.
     this.#forwarding.reconcile().catch(() => undefined);
   }

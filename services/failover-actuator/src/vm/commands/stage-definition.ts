@@ -67,7 +67,8 @@ async function complete(deps: StageDeps, given: string, isRunning: boolean, isEd
     isEdit ? await deps.presence.keepExistingSnapshots(completed, before) : keepSnapshots(completed, before);
   const layered = (current === null ? null : await keep(current)) ?? completed;
   const followed = current === null ? layered : restoreBootFiles(layered, current);
-  const recognised = await storage.recognise(followed, { before: current ?? "" });
+  // Nobody reads the warnings for an edit, and finding them opens the images.
+  const recognised = await storage.recognise(followed, { before: current ?? "", marksOnly: isEdit });
   const xml = definitions.withConfig(recognised.xml);
   const parsed = xml === completed ? first : definitions.read(xml, "the definition");
   const added = parsed.disks.flatMap(({ source }) => (current?.includes(source) === true ? [] : source));

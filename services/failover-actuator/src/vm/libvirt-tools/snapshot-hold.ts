@@ -4,10 +4,12 @@ import { poll } from "@quorate/contracts/jobs";
 import type { InstanceEnd, VmsLoop } from "@quorate/core-vm";
 import type { Hypervisor } from "@quorate/host";
 import type { ImageRequest } from "@quorate/host/resources";
+import type { VmStorage } from "../storage/vm-storage.ts";
 
 export interface SnapshotHoldDeps {
   readonly vmLoop: Pick<VmsLoop, "host" | "inventory" | "toHost">;
   readonly hypervisor: Pick<Hypervisor, "endOf">;
+  readonly storage: Pick<VmStorage, "leaveAfterEnd">;
   /** Resolves when a quorum has stored it. Throws QuorateError. */
   changeHold(vm: string, action: "begin" | "end", id: string): Promise<unknown>;
   launcher(vm: string, id: string): string[] | null;
@@ -52,6 +54,8 @@ export class SnapshotHold {
   async end(): Promise<void> {
     const { vmLoop, changeHold } = this.#deps;
     if (this.#id === undefined || (this.#hasReverted && this.#revertFailure !== undefined)) return;
+    if (vmLoop.host.vms[this.#vm]?.record?.started?.hold === this.#id)
+      await this.#deps.storage.leaveAfterEnd(this.#vm);
     await changeHold(this.#vm, "end", this.#id);
     await poll(() => this.#hasNoPlacement() && vmLoop.host.vms[this.#vm]?.record?.hold === undefined, WAIT);
   }

@@ -18,6 +18,7 @@ import {
 } from "@quorate/core-vm";
 import type { Hypervisor, VmDefinition } from "@quorate/host";
 import {
+  type DiskPresence,
   persistentDefinition,
   type PersistentDomains,
   type StartGuard,
@@ -32,7 +33,8 @@ import { judgeStart } from "./start-obstacles.ts";
 
 interface Deps {
   readonly vmLoop: Pick<VmsLoop, "host" | "inventory" | "toHost">;
-  readonly hypervisor: Pick<Hypervisor, "receive" | "resources" | "endOf" | "forgetEnd">;
+  readonly hypervisor: Pick<Hypervisor, "receive" | "resources" | "endOf" | "forgetEnd" | "persistentXml">;
+  readonly presence: Pick<DiskPresence, "noteMerge" | "forgetMerges">;
   readonly ruleset: Pick<GateRuleset, "addVm">;
   readonly persistent: Pick<PersistentDomains, "awaitStart">;
   readonly definitions: Pick<Definitions, "get" | "read">;
@@ -126,11 +128,12 @@ export class ToolStarts {
     try {
       if (this.#waiting.has(vm)) await hypervisor.receive();
       if (await this.#allow(parsed, prepared)) {
-        const starter = await this.#awaitTool(parsed);
+        const starter = await this.#awaitTool(parsed, prepared);
         if (starter === null) this.#deps.refused(vm);
         else if (starter === "tool" || onlyByTool !== true) return starter;
       }
       if (onlyByTool === true) return "nobody";
+      this.#deps.presence.forgetMerges(vm);
       await create();
       return "own";
     } finally {
@@ -140,12 +143,15 @@ export class ToolStarts {
   }
 
   /** Returns null if the tool's start has failed. A script may also destroy the VM before its process was seen. */
-  async #awaitTool({ name: vm, uuid }: VmDefinition): Promise<Starter | null> {
-    const { hypervisor, persistent } = this.#deps;
+  async #awaitTool({ name: vm, uuid }: VmDefinition, prepared: string): Promise<Starter | null> {
+    const { hypervisor, persistent, presence } = this.#deps;
     hypervisor.forgetEnd(vm);
     const done = new AbortController();
     const observe = async () => {
       const result = await persistent.awaitStart(uuid, AbortSignal.any([this.#closing.signal, done.signal]));
+      if (result === "started") presence.forgetMerges(vm);
+      if (result === "shut-down")
+        presence.noteMerge(vm, prepared, (await hypervisor.persistentXml([uuid])).get(uuid) ?? prepared);
       if (result !== "gone") return result === "started" ? "tool" : "tool-ended";
       return (await poll(() => hypervisor.endOf(vm), EVENT_WAIT)) === "destroyed" ? "tool-ended" : null;
     };

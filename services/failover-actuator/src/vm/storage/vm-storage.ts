@@ -210,6 +210,19 @@ export class VmStorage {
     return record !== null && (await this.host.isStalled(await this.#definedBy(record)));
   }
 
+  /** Follows the end of an instance, before its gate closes. Otherwise libvirt's tools could not open its images for a while. */
+  async leaveAfterEnd(vm: VmId, states: readonly InstanceState[] = ["running", "paused"]): Promise<void> {
+    const { config, vms } = this.#options.loop().host;
+    const { instance, open } = vms[vm] ?? {};
+    if (
+      config.followsTools === true &&
+      open?.storage === true &&
+      instance != null &&
+      states.includes(instance.state)
+    )
+      await this.#attempt("leave", vm, `the images of ${vm} may be busy for a while`);
+  }
+
   /** Follows a completed live migration. A failure is only logged, because the VM belongs to the target by now. */
   leave(vm: VmId): Promise<void> {
     return this.#attempt("leave", vm, `${vm} may wait for its storage on its new host`);
