@@ -232,7 +232,8 @@ function problemFinding(view: HostView, problem: ReceivedReason): Finding {
   const lost = code === "storage_gone" ? status.machines?.lostStorages : [];
   return {
     key: keyOf(problem, self),
-    code,
+    // Receivers of notifications know this case by its released code.
+    code: code === "failover_ended" && facts["isEdit"] === true ? "VM_EDIT_ENDS_FAILOVER" : code,
     text: isLocal ? `On ${hosts.of(self)}: ${message}` : message,
     remedy: remedyIn(problem),
     graceMs: graceOf(view, problem),

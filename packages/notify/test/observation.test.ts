@@ -101,8 +101,8 @@ it("the newest crash or restart of each VM is an event, and a shutdown is not", 
 
 it("a tool's edit is told at once if it is undone or ends failover", () => {
   expect(observe([problem("VM_EDIT_UNDONE")]).local).toMatchObject([{ graceMs: 0 }]);
-  expect(observe([problem("failover_ended", { vm: "db" })]).cluster).toMatchObject([
-    { key: "failover_ended:db", graceMs: 0, vms: ["db"] },
+  expect(observe([problem("failover_ended", { vm: "db", isEdit: true })]).cluster).toMatchObject([
+    { key: "failover_ended:db", code: "VM_EDIT_ENDS_FAILOVER", graceMs: 0, vms: ["db"] },
   ]);
 });
 

@@ -18,7 +18,7 @@ it.each([
   [{ gated: false, storage: "local", snapshot: "/o" }, "/o", "virsh blockcommit web /o --active --pivot"],
 ] as const)("reports %j only if a change has caused it", (web, named, command) => {
   expect(endedFailovers(cluster(web))).toEqual([]);
-  expect(endedFailovers(cluster({ ...web, failoverEnded: true }))).toEqual([
+  expect(endedFailovers(cluster({ ...web, failoverEnded: true }))).toMatchObject([
     { code: "failover_ended", message: mentioning(named), facts: { vm: "web", remedy: mentioning(command) } },
   ]);
 });

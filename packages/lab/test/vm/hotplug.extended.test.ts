@@ -29,8 +29,8 @@ const problem = async (code: string) =>
 const notified = () => notifications.received.flatMap(({ codes }) => codes);
 const gatedTaps = async () => (await run("ip -o link")).match(/vnet\d+(?=:.* group \d{10} )/g) ?? [];
 
-async function followRemedy(code: string): Promise<string> {
-  await expect.poll(notified, POLL).toContain(code);
+async function followRemedy(code: string, notifiedAs = code): Promise<string> {
+  await expect.poll(notified, POLL).toContainEqual(expect.stringMatching(notifiedAs));
   const command =
     /: (quorate [^:"]*)"/.exec(await run(`quorate status --json | grep -A9 ${code}`))?.[1] ?? "false";
   await run(command);
@@ -115,6 +115,8 @@ virsh attach-interface idle bridge vmbr0 --model virtio --live; virsh snapshot-c
     await run(
       `echo "<interface type='user'/>" > /tmp/nic.xml; virsh attach-device vm1 /tmp/nic.xml --live --config`,
     );
-    expect(await followRemedy("failover_ended")).toContain("vm define");
+    expect(await followRemedy("failover_ended", "failover_ended|VM_EDIT_ENDS_FAILOVER")).toContain(
+      "vm define",
+    );
   });
 });

@@ -7,6 +7,7 @@ import type { Status } from "./schema.ts";
 interface Cause {
   readonly why: string;
   readonly remedy: string;
+  readonly isEdit?: boolean;
 }
 
 /** What another problem names, such as a missing bridge or second copy, is not listed again. */
@@ -21,7 +22,11 @@ export function endedFailovers(knowledge: VmKnowledge | null): Problem[] {
     const [cause] = unprotected || blocked !== null ? [] : CAUSES.flatMap((find) => find(line) ?? []);
     if (cause === undefined) return [];
     const message = `${vm} would not fail over: ${cause.why}.`;
-    return { code: "failover_ended", message, facts: { vm, remedy: cause.remedy } };
+    return {
+      code: "failover_ended",
+      message,
+      facts: { vm, remedy: cause.remedy, ...(cause.isEdit === true && { isEdit: true }) },
+    };
   });
 }
 
@@ -40,6 +45,7 @@ function unfencedDevice(line: VmLine): Cause | null {
   const name = quotedForShell(line.vm);
   return {
     why: line.obstacles.join("; "),
+    isEdit: failoverEnded === "definition",
     remedy:
       failoverEnded === "instance"
         ? `Undo that change, or restart the VM from its definition: quorate vm restart ${name}`
