@@ -4,6 +4,7 @@ use strict;
 use warnings;
 
 my ($state, $run, $name, $operation) = @ARGV;
+open(my $new_xml, '>&=', 3);
 my $REFUSED = 213;
 my $PERMIT_S = 120;
 my $DISKS_LIMIT_S = 5;
@@ -153,6 +154,7 @@ sub within_limit {
   if ($pid == 0) {
     # libvirt waits until nobody has the hook's standard error open.
     open(STDERR, '>', '/dev/null');
+    close($new_xml);
     print $function->();
     exit 0;
   }
@@ -170,6 +172,17 @@ sub refuse {
   exit $REFUSED;
 }
 
+# Returns the XML of a saved state with its attached disks prepared, or an empty string to leave it as it is.
+sub prepared_xml {
+  my ($path, $xml) = @_;
+  my $answer = within_limit(sub {
+    socket(my $node, Socket::AF_UNIX(), Socket::SOCK_STREAM(), 0) or return;
+    connect($node, Socket::pack_sockaddr_un($path)) && syswrite($node, "\n$xml\0") or return;
+    return <$node>;
+  });
+  return ($answer // '') =~ m{\A<domain\b.*</domain>\s*\z}s ? $answer : '';
+}
+
 # Lets the node decide on the start of a managed VM, as start-requests.ts describes. Returns if it does not.
 sub ask_node {
   my ($xml, $text, $is_free) = @_;
@@ -179,6 +192,7 @@ sub ask_node {
   my $marker = "$run/start-guard/requests/$name.restore";
   if ($operation eq 'restore') {
     open(my $file, '>', $marker);
+    print $new_xml prepared_xml($path, $xml) if !$is_free;
     exit 0;
   }
   my @snapshots = entries_of("/var/lib/libvirt/qemu/snapshot/$name");

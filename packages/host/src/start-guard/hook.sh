@@ -15,6 +15,7 @@ case ${2:-} in
 esac
 
 [ -e "$state/start-guard/vms" ] || exit 0
-# libvirt would take any output for the domain's new XML. Only this one status refuses, so a broken check blocks nothing.
-perl -- "$state/start-guard/check.pl" "$state" "$run" "$1" "$2" > /dev/null
+# libvirt takes any output for the domain's new XML, so only descriptor 3 leads there.
+# Only this one status refuses, so a broken check blocks nothing.
+perl -- "$state/start-guard/check.pl" "$state" "$run" "$1" "$2" 3>&1 > /dev/null
 [ $? != 213 ]

@@ -1,4 +1,6 @@
 /** The socket on which check.pl asks whether another tool may start a managed VM (ADR 77). */
+import { withPreparedDisks } from "../definition/hotplugged-disks.ts";
+import { hasOwnUser } from "../persistent/persistent-definition.ts";
 import { serveRequests } from "../tools/request-socket.ts";
 
 export interface StartRequest {
@@ -18,6 +20,7 @@ export function serveStartRequests(
   handle: (request: StartRequest) => void,
 ): Promise<() => void> {
   return serveRequests(path, ([head = "", ...xml], answer) => {
+    if (head === "") return answer(restoredXml(xml.join("\n")));
     const [vm = "", word] = head.split("\t");
     const purpose = word === "boot" || word === "restore" ? word : "unknown";
     handle({
@@ -28,4 +31,14 @@ export function serveStartRequests(
       refuse: (text = "list") => answer(text),
     });
   });
+}
+
+/** A request without a name asks for the XML with which a saved state is restored. An empty answer keeps it. */
+function restoredXml(saved: string): string {
+  try {
+    return hasOwnUser(saved) ? (withPreparedDisks(saved) ?? "") : "";
+  } catch {
+    // The request for the start follows, and is refused with a reason.
+    return "";
+  }
 }

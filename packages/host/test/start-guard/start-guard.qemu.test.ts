@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { mentioning } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { createRealHypervisor } from "../../src/index.ts";
-import { QemuImgWrapper, ScriptInstaller, StartGuard } from "../../src/resources.ts";
+import { persistentDefinition, QemuImgWrapper, ScriptInstaller, StartGuard } from "../../src/resources.ts";
 import { runTool, runToolOrThrow } from "../../src/tools/run-tool.ts";
 import { type OwnLibvirtd, startLibvirtd } from "../hypervisor/isolated-libvirtd.ts";
 import { diskOf, domainOf, entryOf, fileDisk, LIFE_STATE, uuidOf } from "./domains.ts";
@@ -58,6 +58,16 @@ describe("the start guard in libvirt", { timeout: 240_000 }, () => {
     const volume = diskOf("volume", "<source pool='images' volume='web.raw'/>");
     expect(await errorOf(`virsh create ${file(domainOf("copy", 3, volume))}`)).toContain("a disk of web");
     expect(await running()).toEqual([]);
+  });
+
+  it("prepares an attached disk when a saved state is restored", async () => {
+    onTestFinished(await guard.serve((request) => request.allow()));
+    const disk = diskOf("network", "<source protocol='nbd'><host name='127.0.0.1' port='10810'/></source>");
+    const xml = await shell(`truncate -s 1M /run/more.raw
+      qemu-nbd --fork --persistent --format=raw --bind=127.0.0.1 --port=10810 /run/more.raw >/dev/null 2>&1
+      virsh create ${file(persistentDefinition(domainOf("db", 2).replace("</os>", "$&<features><acpi/></features>")))}; virsh attach-device db ${file(disk)}
+      virsh save db /run/saved; virsh restore /run/saved; virsh dumpxml db; virsh destroy db`);
+    expect(xml).toContain(" error_policy='stop'");
   });
 
   it("refuses autostart, and leaves permitted and unmanaged VMs running through a restart of libvirt", async () => {
