@@ -146,3 +146,24 @@ it("a migration does not begin while the cancellation of the last one is in flig
   bench.run(100_000);
   expect(migrations()).toBe(2);
 });
+
+it("a host is readmitted although a live migration of its previous incarnation cannot be cancelled", () => {
+  const bench = new HostBench([recordAt(OURS)], 2);
+  bench.copies = [{ vm: "a", state: "migrating" }];
+  bench.held.add("cancel-migration");
+  removed(bench);
+  bench.run(1_500_000, "out");
+  expect(bench.clean).toBe(1);
+});
+
+it("a hold that ends while it mounts its storage keeps its gate until the mount is done", () => {
+  const record = { ...recordAt(OURS), wanted: "stopped", hold: { id: "h", node: 1 } } as const;
+  const bench = hanging("start-copy", { kind: "run", vm: "a", placement: OURS, record, waitUs: 0 });
+  bench.done = [];
+  bench.assign([STOP]);
+  expect(bench.kinds()).not.toContain("shut-gates");
+  bench.held.clear();
+  bench.run(200_000);
+  bench.assign([STOP]);
+  expect(bench.kinds()).toContain("destroy-copy");
+});

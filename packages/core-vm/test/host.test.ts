@@ -383,7 +383,12 @@ describe("a VM host", () => {
     expect(bench.reports.at(-1)?.copies[0]).toMatchObject({ state: "incoming", confirmed: false });
     bench.held.clear();
     bench.run(100_000);
-    expect(bench.kinds().slice(0, 3)).toEqual(["reset-storage", "renew-gates", "receive-copy"]);
+    expect(bench.kinds().slice(0, 4)).toEqual([
+      "reset-storage",
+      "renew-gates",
+      "save-records",
+      "receive-copy",
+    ]);
     // The target's QEMU starts when the source begins to send. Until then, a missing instance has not ended.
     bench.input({ kind: "changed" });
     bench.run(100_000);

@@ -221,6 +221,8 @@ export const VmInventoryFileSchema = z.object({
    * would reject them in `records`.
    */
   forgotten: z.array(VmRecordSchema).optional(),
+  /** The targets of live migrations that have no record yet. Older versions drop this. */
+  arrivals: z.array(z.object({ vm: VmIdSchema, placement: PlacementNameSchema })).optional(),
 });
 export type VmInventory = z.infer<typeof VmInventoryFileSchema>;
 /** The file `life.state`, which counts the incarnations of the failover-actuator. */

@@ -100,6 +100,7 @@ function applyDone(context: VmContext, operation: VmOperation): void {
       return applyClose(context, operation, step.vms);
     case "save-records":
       context.state.savedMarks = step.marks ?? [];
+      context.state.savedArrivals = step.arrivals ?? [];
       for (const facts of Object.values(context.state.vms)) facts.saved = null;
       for (const record of step.records) factsFor(context.state, record.vm).saved = record;
       return;

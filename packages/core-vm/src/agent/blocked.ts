@@ -14,9 +14,11 @@ export function hasStep({ operations }: VmHostState, { vm }: VmFacts): boolean {
 }
 
 /** Whether a step on the instance has been in flight behind the closed gate for a token. */
-export function isBlockedByGate(context: VmContext, { vm, quietSinceUs }: VmFacts): boolean {
+export function isBlockedByGate(context: VmContext, { vm, instance, quietSinceUs }: VmFacts): boolean {
   const { operations, config } = context.state;
-  const operation = operations[instanceKey(vm)];
+  // A live migration outlives the incarnation that has begun it.
+  const inherited = instance?.state === "migrating" ? { startedAtUs: instance.sinceUs } : undefined;
+  const operation = operations[instanceKey(vm)] ?? inherited;
   if (operation === undefined) return false;
   return !waitsUntil(context, Math.max(operation.startedAtUs, quietSinceUs) + config.tokenUs);
 }

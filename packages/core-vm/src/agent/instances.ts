@@ -17,6 +17,7 @@ import {
   shorterGuarantee,
   startedFrom,
 } from "../placement.ts";
+import { arrivalsOf } from "./arrivals.ts";
 import { waitsForBackup, watchBackup } from "./backups.ts";
 import { isClaimed } from "./gates.ts";
 import { planClock } from "./guest-clock.ts";
@@ -254,6 +255,8 @@ function planStop(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "
   if (runsHandedBack(facts.record)) return;
   const { vm } = facts;
   const state = facts.instance?.state;
+  // A hold that is mounting its storage would hang behind a closed gate.
+  if (state === "starting") return;
   if (state === "migrating") cancelMigration(context, facts);
   // A guest that has panicked or hung would not react to a shutdown request, and a hold has none.
   if (facts.instance?.pausedBy !== undefined || isHold(facts)) return retire(context, facts);
@@ -308,11 +311,18 @@ function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind
 }
 
 function saveRecords(context: VmContext): void {
-  const { vms, marks, savedMarks } = context.state;
-  const differs = (left: unknown, right: unknown) => JSON.stringify(left) !== JSON.stringify(right);
+  const { vms, marks, savedMarks, savedArrivals } = context.state;
+  const arrivals = arrivalsOf(context.state);
+  const differs = (left: unknown, right: unknown) =>
+    left !== right && JSON.stringify(left) !== JSON.stringify(right);
   const isDirty = Object.values(vms).some(({ saved, record }) => differs(saved, record));
-  if (!isDirty && !differs(marks, savedMarks)) return;
+  if (!isDirty && !differs(marks, savedMarks) && !differs(arrivals, savedArrivals)) return;
   const records = sortedValues(vms).flatMap(({ record }) => record ?? []);
   const marked = marks.length === 0 ? {} : { marks: [...marks] };
-  orderStep(context, "records", { kind: "save-records", records, ...marked });
+  orderStep(context, "records", {
+    kind: "save-records",
+    records,
+    ...marked,
+    ...(arrivals.length > 0 && { arrivals }),
+  });
 }

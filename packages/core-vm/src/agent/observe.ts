@@ -16,6 +16,7 @@ import {
   type VmFacts,
 } from "./state.ts";
 import { UNKNOWN_LAG_US } from "./guest-clock.ts";
+import { endEarlierArrivals } from "./arrivals.ts";
 import { staysOff } from "./stay-off.ts";
 
 /** Caps the delay before a resume at 400 ms, so that the guest runs soon after QEMU has reconnected. */
@@ -54,6 +55,7 @@ export function applyInstancesSeen(
   { copies, ends }: Outcome<"copies-seen">,
 ): void {
   const { state, nowUs } = context;
+  if (state.instancesSeenAtUs === null) endEarlierArrivals(state, copies);
   state.instancesSeenAtUs = nowUs;
   const seen = new Map(copies.map((instance) => [instance.vm, instance]));
   for (const vm of new Set([...Object.keys(state.vms), ...seen.keys()].sort())) {

@@ -230,6 +230,7 @@ export interface VmHostState extends StepLedger<VmStep> {
    */
   marks: readonly UnprotectedMark[];
   savedMarks: readonly UnprotectedMark[];
+  savedArrivals: NonNullable<VmInventory["arrivals"]>;
   instancesSeenAtUs: number | null;
   gatesSeen: boolean;
   instancesStale: boolean;
@@ -281,7 +282,7 @@ export type VmHostEffect =
  */
 export function createVmHostState(
   config: VmHostConfig,
-  { records, marks = [] }: Readonly<VmInventory>,
+  { records, marks = [], arrivals = [] }: Readonly<VmInventory>,
   incarnation: number,
   nowUs: number,
 ): VmHostState {
@@ -298,6 +299,7 @@ export function createVmHostState(
     vms: {},
     marks,
     savedMarks: marks,
+    savedArrivals: arrivals,
     instancesSeenAtUs: null,
     gatesSeen: false,
     instancesStale: false,
@@ -319,6 +321,8 @@ export function createVmHostState(
     if (record.unprotected !== undefined && record.unprotected.stage !== "asked")
       facts.openUntilUs = ENDLESS_US;
   }
+  for (const { vm, placement } of arrivals)
+    factsFor(state, vm).instance = { state: "incoming", placement, sinceUs: nowUs };
   return state;
 }
 

@@ -26,6 +26,11 @@ export function belongsTo(own: NodeId, { node, record }: StoredRecord): boolean 
   return node === own && record.wanted !== "undefined" && (record.released?.to ?? null) === null;
 }
 
+/** Whether libvirt may have a definition that this host has written. A release that has failed leaves a baseline without one. */
+export function mayBeDefined(baseline: BaselineFacts | undefined): boolean {
+  return baseline !== undefined && (baseline.isToRelease !== true || baseline.digest !== null);
+}
+
 function isHeld({ hold, started }: VmRecord): boolean {
   return (hold ?? started?.hold) !== undefined;
 }

@@ -47,6 +47,20 @@ export function watchPlacement(context: RelocatorContext, entry: OwnedEntry): Pl
     if (newestRecord(context, vm)?.record.wanted !== "running") setEnds(context, entry, 0);
     return { why: failure?.message ?? "It ended.", code: failure?.code };
   }
+  if (!samePlacement(record?.placement, placement) && hasAcceptedStop(context, entry))
+    return { why: "It was stopped before its start." };
   const since = Math.max(entry.givenAtUs, entry.notBeforeUs, context.masterState.sinceUs);
   return waitsUntil(context, since + START_LIMIT_US) ? null : { why: "It was not started in time." };
+}
+
+/** A host that gets this order before it has claimed the placement has nothing to release. */
+function hasAcceptedStop(
+  context: RelocatorContext,
+  { vm, placement, state: { owner } }: OwnedEntry,
+): boolean {
+  const sent = context.masterState.lastSent[owner];
+  if (sent === undefined || (reportOf(context, owner)?.adopted.number ?? 0) < sent.number) return false;
+  return sent.body.orders.some(
+    (order) => order.vm === vm && order.kind === "stop" && samePlacement(order.placement, placement),
+  );
 }

@@ -8,6 +8,7 @@ import {
   type DomainSources,
   type DomainStep,
   isAtWork,
+  mayBeDefined,
   runningProblem,
   savedStateDiscarded,
   unmanagedNames,
@@ -126,7 +127,7 @@ export class Domains {
   /** Throws while only the start guard would keep a tool from booting the VM beside the hold. */
   async prepareHold(vm: string, uuid: string): Promise<void> {
     await this.requireCurrent(uuid);
-    if (!this.#deps.baselines.all.has(uuid)) return;
+    if (!mayBeDefined(this.#deps.baselines.facts.get(uuid))) return;
     throw new QuorateError(
       "MACHINE_BUSY",
       `libvirt still has the domain ${vm}.`,

@@ -75,9 +75,9 @@ export class RecordStore {
   readRecords(logger: Logger): { inventory: VmInventory; lost: boolean } {
     const { state, refused } = loadStateFile(join(this.#directory, "records.state"), VmInventoryFileSchema);
     if (refused !== null) logger.error({ code: refused.code, hint: refused.hint }, refused.message);
-    const { records = [], forgotten = [], marks } = state ?? {};
+    const { records = [], forgotten = [], ...rest } = state ?? {};
     return {
-      inventory: { records: [...records, ...forgotten], ...(marks && { marks }) },
+      inventory: { records: [...records, ...forgotten], ...rest },
       lost: refused !== null,
     };
   }
@@ -94,11 +94,12 @@ export class RecordStore {
   }
 
   /** The write is durable when it resolves. Throws QuorateError DISK_FULL. */
-  async writeRecords({ records, marks }: VmInventory): Promise<void> {
+  async writeRecords({ records, marks, arrivals }: VmInventory): Promise<void> {
     const forgotten = records.filter(isForgottenWithBlanks);
     await writeStateFile(join(this.#directory, "records.state"), {
       records: records.filter((record) => !isForgottenWithBlanks(record)),
       ...(marks && { marks }),
+      ...(arrivals && { arrivals }),
       ...(forgotten.length === 0 ? {} : { forgotten }),
     });
   }

@@ -1,0 +1,24 @@
+/**
+ * The target of a live migration has no record until it is given the VM. Its placement is stored meanwhile, or the next
+ * incarnation would take it for an unmanaged domain, and leave it there if the VM has been stopped or forgotten.
+ */
+import type { VmInventory } from "@quorate/contracts";
+import { sortedValues } from "@quorate/core-step";
+import type { SeenInstance } from "./operations.ts";
+import type { VmHostState } from "./state.ts";
+
+export function arrivalsOf({ vms }: VmHostState): NonNullable<VmInventory["arrivals"]> {
+  return sortedValues(vms).flatMap(({ vm, instance, record }) =>
+    instance?.placement == null || record?.released === null ? [] : { vm, placement: instance.placement },
+  );
+}
+
+/** Applies the first inspection. A migration cannot go on without the incarnation that has prepared its target. */
+export function endEarlierArrivals(state: VmHostState, seen: readonly SeenInstance[]): void {
+  for (const { vm } of state.savedArrivals) {
+    const facts = state.vms[vm];
+    if (facts?.instance == null) continue;
+    const isTarget = seen.some((each) => each.vm === vm && each.state.startsWith("incoming"));
+    facts.instance = isTarget ? { ...facts.instance, state: "ended" } : null;
+  }
+}
