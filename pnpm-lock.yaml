@@ -480,6 +480,9 @@ importers:
       '@quorate/core-failover':
         specifier: workspace:*
         version: link:../core-failover
+      '@quorate/core-maintenance':
+        specifier: workspace:*
+        version: link:../core-maintenance
       '@quorate/core-membership':
         specifier: workspace:*
         version: link:../core-membership

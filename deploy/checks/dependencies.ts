@@ -68,7 +68,11 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
     "zod",
   ],
   "packages/provision": [...own("contracts", "corosync-conf", "queries", "runtime"), "zod"],
-  "packages/sim": [...own("contracts", "core-witness", "corosync-conf", "host"), ...cores, "zod"],
+  "packages/sim": [
+    ...own("contracts", "core-maintenance", "core-witness", "corosync-conf", "host"),
+    ...cores,
+    "zod",
+  ],
   "packages/supervisor": own("contracts", "corosync-conf", "maintenance", "queries", "runtime"),
   "packages/testing": [],
   "services/config-distributor": [...serviceKit, ...own("core-config", "journal-file")],

@@ -35,7 +35,7 @@ export type RunOptions = {
   /** The lengths of the fault phase and of the healing phase after it. The defaults are 45 s and 15 s. */
   faultUs?: number;
   healUs?: number;
-  /** The name of the generator that makes the schedule. By default the seed chooses one. */
+  /** The name of the generator that makes the schedule. By default the seed chooses one, and adds the workload. */
   generator?: string;
   /** A schedule to use instead of a generated one. */
   schedule?: Schedule;
@@ -56,6 +56,8 @@ export type Invariant =
   | "INV-6"
   | "INV-7"
   | "INV-9"
+  | "INV-10"
+  | "INV-11"
   | "LIVENESS"
   /** The simulated code threw an exception. */
   | "CRASH";

@@ -1,5 +1,6 @@
 import type { Generator } from "./generators/generator.ts";
 import { drawGenerator, GENERATORS, generatorNamed } from "./generators/index.ts";
+import { withWorkload } from "./generators/workload.ts";
 import type { ClusterSetup, RunOptions, RunResult } from "./options.ts";
 import { Random } from "./random.ts";
 import { Simulation } from "./simulation.ts";
@@ -45,7 +46,7 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
   const healUs = options.healUs ?? DEFAULT_HEAL_US;
   const generator =
     options.generator === undefined
-      ? drawGenerator(Random.forked(seed, "generator"))
+      ? withWorkload(drawGenerator(Random.forked(seed, "generator")))
       : generatorNamed(options.generator);
   if (generator === undefined) {
     const known = GENERATORS.map((each) => each.name).join(", ");

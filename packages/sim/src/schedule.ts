@@ -32,7 +32,13 @@ export type Target = { node: NodeRef; process: ProcessName | "all" };
 export type TrapPoint = { effect: string; side: "before" | "after"; skip: number };
 
 /** `define` changes the definition of a managed VM, and otherwise makes a new VM with that name. */
-export type VmCommand = "start" | "stop" | "forget" | "define";
+export type VmCommand = "start" | "stop" | "forget" | "define" | "hold" | "end-hold";
+
+/** What another program, such as virsh, does to a domain. Only an unmanaged one can be migrated. */
+export type ToolAction = "start" | "shutdown" | "destroy" | "save" | "revert" | "migrate" | "undefine" | Edit;
+
+/** An added device has to be prepared, so Quorate then writes the definition again. The cluster refuses a `bad-edit`. */
+export type Edit = "edit" | "add-device" | "bad-edit";
 
 export type FaultKind =
   /** Sends SIGKILL. The supervisor restarts the process after `downUs`. */
@@ -133,6 +139,18 @@ export type FaultKind =
   | { kind: "vm-protection"; vm: string; protected: boolean }
   /** The operator issues a command on node `via`, once. The VM `vm1-next` has the disk of `vm1`. */
   | { kind: "vm-command"; vm: string; command: VmCommand; via: NodeRef }
+  /** Another program acts on a domain, wherever it is. Unmanaged ones are named plain1, plain2, … */
+  | { kind: "vm-tool"; vm: string; action: ToolAction }
+  /** The operator runs `vm release`, or `vm release --undo`. */
+  | { kind: "vm-release"; vm: string; isUndo?: true }
+  /** The operator runs `node reboot --all`, or cancels that. */
+  | { kind: "rolling-reboot"; via: NodeRef; isCancel?: true }
+  /** The operator runs `quorate shutdown`. Each host is switched on again `downUs` after it has gone off. */
+  | { kind: "cluster-shutdown"; via: NodeRef; downUs: number }
+  /** An assertion: rolling reboots and shutdowns have taken this many hosts down so far, and none with a protected VM. */
+  | { kind: "expect-taken-down"; hosts: number }
+  /** An assertion: the cluster has stored every edit of a tool so far. */
+  | { kind: "expect-edits-stored" }
   /** The operator live-migrates a VM. */
   | { kind: "vm-move"; vm: string; to: NodeRef; cancelAfterUs?: number }
   /**
@@ -208,6 +226,10 @@ export type Schedule = {
   noise: Noise;
   /** The number of VMs, all on shared storage. The default is 0. */
   machines?: number;
+  /** The setting `machines.libvirt_tools`. Without it, libvirt has no persistent domains and their core does not run. */
+  libvirtTools?: "follow" | "ignore";
+  /** The healing phase is extended by at most this much while one of the product's long timeouts runs. */
+  overtimeUs?: number;
   /** The VMs are on these kinds of storage, in turn. The default is NBD. */
   storageKinds?: StorageKind[];
   /** The setting `machines.relocate_after`. The default is 0. */

@@ -18,10 +18,12 @@ export class Simulation {
   /** The actions that could not be applied. */
   readonly skipped: FaultAction[] = [];
   private readonly endUs: number;
+  private readonly overtimeUs: number;
 
   constructor(options: SimulationOptions) {
     const { schedule, faultUs, healUs } = options;
     this.endUs = faultUs + healUs;
+    this.overtimeUs = schedule.overtimeUs ?? 0;
     this.world = new World(options);
     this.liveness = new LivenessChecker(this.world);
     for (const action of schedule.actions)
@@ -32,6 +34,17 @@ export class Simulation {
   /** Runs until the end or the first violation. */
   async run(): Promise<void> {
     await this.world.run(this.endUs);
+    const { world, liveness } = this;
+    const wait = world.violations.length === 0 && this.overtimeUs > 0 ? liveness.longWait : null;
+    if (wait !== null) {
+      world.checker.noteHole(wait);
+      while (
+        liveness.settledAfterUs === null &&
+        world.violations.length === 0 &&
+        world.nowUs < this.endUs + this.overtimeUs
+      )
+        await world.run(world.nowUs + world.tokenUs);
+    }
     if (this.world.violations.length === 0) this.liveness.check();
   }
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { toolGenerators } from "../src/generators/tools.ts";
 import { vmGenerators } from "../src/generators/vms.ts";
 import { runSeed } from "../src/run.ts";
 import { QUIET, type Schedule } from "../src/schedule.ts";
@@ -71,6 +72,49 @@ describe("virtual machines in the simulated world", () => {
     },
     120_000,
   );
+
+  it.each(toolGenerators)("$name: $about", async ({ name }) => {
+    expect((await runSeed({ seed: 2, generator: name, healUs: 1_000_000 })).violations).toEqual([]);
+  });
+
+  it.each([
+    ["its master", []],
+    ["a master that has never heard of it", [1, 2, 3]],
+  ])("the VM of a node that is removed before its failover is started by %s", async (_, rebooted) => {
+    const actions: Schedule["actions"] = [
+      { atUs: 4_000_000, kind: "remove-node", node: 4 },
+      ...rebooted.map((node) => ({ atUs: 6_000_000, kind: "power-cut", node, downUs: 200_000 }) as const),
+    ];
+    const schedule = { noise: QUIET, machines: 4, relocateAfterUs: 60_000_000, actions };
+    const lengths = { faultUs: 7_000_000, healUs: 7_000_000 };
+    const { violations, faults } = await runSeed({
+      seed: 1,
+      generator: "mixed",
+      nodes: 4,
+      schedule,
+      ...lengths,
+    });
+    expect(violations).toEqual([]);
+    expect(faults["vm-start-copy"]).toBeGreaterThan(4);
+  });
+
+  it("a release that has failed without follow does not prevent a hold", async () => {
+    const actions: Schedule["actions"] = [
+      { atUs: 4_000_000, kind: "vm-command", vm: "vm1", command: "stop", via: 1 },
+      { atUs: 4_000_000, kind: "vm-release", vm: "vm1" },
+      { atUs: 6_000_000, kind: "vm-command", vm: "vm1", command: "hold", via: 1 },
+    ];
+    const schedule: Schedule = { noise: QUIET, machines: 1, libvirtTools: "ignore", actions };
+    const { violations, faults } = await runSeed({
+      seed: 1,
+      generator: "mixed",
+      schedule,
+      faultUs: 7_000_000,
+      healUs: 1_000_000,
+    });
+    expect(violations).toEqual([]);
+    expect(faults).toMatchObject({ "vm-command-refused": 1, "vm-start-copy": 2 });
+  });
 
   it("shrinking keeps the VMs of a run that fails because of them", async () => {
     const wrong = { atUs: 4_000_000, kind: "expect-started", vm: "vm1", times: 9, withinUs: 1 } as const;

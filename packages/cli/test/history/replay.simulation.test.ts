@@ -22,7 +22,7 @@ import { runProgram } from "../run-program.ts";
 const SEGMENT_STEPS = 250;
 const CORES = [
   ...["membership", "quorum-evaluator", "failover-actuator", "config-distributor"],
-  ...["vm-host", "vm-master"],
+  ...["vm-host", "vm-master", "vm-domains"],
 ];
 
 const directory = memoryDirectory("quorate-replay-");

@@ -1,6 +1,7 @@
 import type { DesiredVm, RecordEntry, VmRecord } from "@quorate/contracts";
 import type { WriteOutcome } from "@quorate/core-config";
 import type { Violate } from "../options.ts";
+import { otherNameOf } from "../vm/storage.ts";
 import type { Time } from "../world/timeline.ts";
 
 /** The fields that the simulated operator sets. */
@@ -13,6 +14,8 @@ type Command = {
   /** When the operator got the acknowledgement, and the term of the master that gave it. */
   acknowledged?: { atUs: number; term: number };
   isRefused?: true;
+  /** Another tool has ended the VM since, which may count as a stop. */
+  mayBeStopped?: true;
 };
 
 /** What a master that places a VM has had the chance to learn. */
@@ -37,6 +40,7 @@ export class CommandChecker {
   noteSent(vm: string, serial: number, settings: Partial<VmRecord>): Command {
     const command = { vm, serial, settings };
     this.commands.push(command);
+    if (settings.onlyByTool === true) this.noteToolStop(vm);
     return command;
   }
 
@@ -48,6 +52,18 @@ export class CommandChecker {
       this.violate("INV-9", `two commands for ${vm} were acknowledged as number ${serial}`);
     else command.acknowledged = { atUs: this.time.nowUs, term };
     this.checkNewest();
+  }
+
+  noteToolStop(vm: string): void {
+    for (const command of this.commands)
+      if (command.vm === vm && command.settings.wanted === "running") command.mayBeStopped = true;
+  }
+
+  /** Whether the VM's release was acknowledged, and no command may have given Quorate its name or disk again. */
+  staysReleased(vm: string): boolean {
+    const names = [vm, otherNameOf(vm)];
+    const last = this.commands.findLast((each) => names.includes(each.vm) && each.isRefused !== true);
+    return last?.vm === vm && last.acknowledged !== undefined && last.settings.handedBack !== undefined;
   }
 
   noteCommitted(term: number, table: ReadonlyMap<string, RecordEntry>): void {
@@ -74,9 +90,9 @@ export class CommandChecker {
     }
   }
 
-  /** What the committed records want of the VM, or undefined if they have no entry for it. */
-  wantedOf(vm: string): VmRecord["wanted"] | undefined {
-    return this.newest.entries.get(vm)?.record.wanted;
+  /** What the committed records say of the VM, or undefined if they have no entry for it. */
+  recordOf(vm: string): VmRecord | undefined {
+    return this.newest.entries.get(vm)?.record;
   }
 
   /** Describes each entry whose commands no host has confirmed. */
@@ -98,10 +114,12 @@ export class CommandChecker {
   }
 
   /** Each field must have the command's value, or that of a later command which was not refused. */
-  private check({ vm, serial, settings }: Command, record: VmRecord, what: string): void {
+  private check(command: Command, record: VmRecord, what: string): void {
+    const { vm, serial, settings } = command;
     const later = this.commands.filter((each) => each.vm === vm && each.serial > serial && !each.isRefused);
     for (const field of FIELDS) {
       const [set, found] = [settings[field], record[field]];
+      if (found === "stopped" && [command, ...later].some((each) => each.mayBeStopped)) continue;
       if (set === undefined || set === found || later.some((each) => each.settings[field] === found))
         continue;
       this.violate(

@@ -1,9 +1,12 @@
 import { compareConfigRefs, type NodeId, quorumOf } from "@quorate/contracts";
 import { configOf, newestRevision } from "../world/config.ts";
 import type { Host } from "../host/host.ts";
+import { misplacedDomains } from "./domain-checker.ts";
+import type { Node } from "../host/node.ts";
 import type { World } from "../world/world.ts";
 
 const POLL_US = 20_000;
+const LONG_US = 10_000_000;
 /** Processes that were dead at the end of the fault phase have restarted within this time. */
 const RESTART_US = 300_000;
 
@@ -18,6 +21,8 @@ export class LivenessChecker {
   private readonly world: World;
   /** The start of the current period in which no node, or more than one, holds the address. */
   private gapSinceUs: number | null = null;
+
+  private lastWait: string | null = null;
 
   constructor(world: World) {
     this.world = world;
@@ -40,6 +45,11 @@ export class LivenessChecker {
       );
   }
 
+  /** Names the timeout that may keep the cluster from settling for longer than the healing phase. */
+  get longWait(): string | null {
+    return this.settledAfterUs === null ? this.lastWait : null;
+  }
+
   /** Samples the cluster now and then periodically until the run ends. */
   poll(): void {
     const { world } = this;
@@ -53,7 +63,10 @@ export class LivenessChecker {
       this.gapSinceUs = null;
     } else this.gapSinceUs ??= world.nowUs;
     if (this.missing(holders).length === 0) this.settledAfterUs ??= afterUs;
-    else this.settledAfterUs = null;
+    else {
+      this.settledAfterUs = null;
+      if (afterUs > LONG_US) this.lastWait ??= longWaitIn(world);
+    }
     world.after(POLL_US, () => this.poll());
   }
 
@@ -79,7 +92,9 @@ export class LivenessChecker {
       const found = host.up ? host.kernel.routing.entries.length : wanted;
       if (found !== wanted) missing.push(`node ${host.id} has ${found} routes and rules, not ${wanted}`);
     }
-    missing.push(...(world.vmChecker?.missing() ?? []));
+    missing.push(...(world.vmChecker?.missing() ?? []), ...world.maintenance.missing());
+    missing.push(...world.all.flatMap(phantomsOn));
+    if (world.libvirtTools !== undefined && missing.length === 0) missing.push(...misplacedDomains(world));
     const newest = newestRevision(world.all);
     for (const { id } of configOf(newest.text).nodes) {
       const host = world.hosts.get(id);
@@ -115,6 +130,28 @@ export function hasMajority(world: World, without: NodeId | null): boolean {
     for (const node of voters.nodes) if (remembers(node.id)) votes += node.votes;
     return votes >= quorumOf(voters.totalVotes);
   });
+}
+
+/** Describes each domain that the host reports although its libvirt has no process of it. */
+function phantomsOn({ id, actuator, vmKernel }: Node): string[] {
+  const reported = actuator.actor?.loop.cluster.reports[id]?.copies ?? [];
+  return reported.flatMap(({ vm }) =>
+    vmKernel?.instances.has(vm) === true ? [] : `node ${id} reports ${vm}, which it does not have`,
+  );
+}
+
+function longWaitIn({ all, nowUs }: World): string | null {
+  const up = all.filter((host) => host.up);
+  const starts = up.flatMap(({ vmKernel }) => [...(vmKernel?.starts.values() ?? [])]);
+  if (starts.some(({ orderedAtUs }) => nowUs > orderedAtUs + LONG_US / 2))
+    return "a start waited for its timeout";
+  const blocked = up.flatMap(({ actuator }) => Object.values(actuator.actor?.loop.master.blocked ?? {}));
+  if (blocked.some(({ code }) => code === "VM_FAILED")) return "a VM waited for its next attempt";
+  const domains = up.flatMap(({ actuator }) =>
+    Object.values(actuator.actor?.domains?.loop.state.domains ?? {}),
+  );
+  if (domains.some(({ phase }) => phase === "failed")) return "a domain waited for its next attempt";
+  return up.some(({ disk }) => disk.evaluator?.out === true) ? "VMs waited for a host in quarantine" : null;
 }
 
 function ms(us: number): number {

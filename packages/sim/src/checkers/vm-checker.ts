@@ -2,7 +2,7 @@ import { type NodeId, quorumOf, type VmAssignment } from "@quorate/contracts";
 import type { VmStep } from "@quorate/core-vm";
 import type { Checker } from "./checker.ts";
 import type { CommandChecker, PlacingMaster } from "./command-checker.ts";
-import { otherNameOf } from "../vm/storage.ts";
+import { isPlainName, otherNameOf } from "../vm/storage.ts";
 import type { Host } from "../host/host.ts";
 import { configOf, newestRevision } from "../world/config.ts";
 import type { Timeline } from "../world/timeline.ts";
@@ -14,8 +14,19 @@ type CheckedWorld = Timeline & {
   readonly commandChecker: CommandChecker | null;
 };
 
+/** The steps with a VM's name that leave an existing domain of that name as it is. */
+const HARMLESS: ReadonlySet<VmStep["kind"]> = new Set([
+  "reset-storage",
+  "fence-storage",
+  "check-backup",
+  "probe-guest",
+  "announce-copy",
+]);
+/** A released process keeps its placement, so it is still resumed after a disk error, for example. */
+const INTERRUPTING: ReadonlySet<VmStep["kind"]> = new Set(["destroy-copy", "shutdown-copy", "migrate-copy"]);
+
 /**
- * Checks INV-3, INV-4 and INV-7 for VMs. It observes kernels, hypervisors and leases rather than trusting the state of
+ * Checks INV-3, INV-4, INV-7 and INV-10 for VMs. It observes kernels, hypervisors and leases rather than trusting the state of
  * a core. `SharedStorage` detects late writes itself.
  */
 export class VmChecker {
@@ -115,6 +126,12 @@ export class VmChecker {
     this.world.countFault(`vm-${step.kind}`);
     const { checker } = this.world;
     const what = `node ${host.id}: ${step.kind} ${step.vm}`;
+    if (
+      step.kind === "start-copy" &&
+      step.record.hold !== undefined &&
+      step.record.started?.hold === undefined
+    )
+      checker.violate("INV-9", `${what} boots the guest, although its disks are held`);
     if (!host.nodeGates.open) checker.violate("INV-7", `${what} without a lease`);
     if (known.atUs < host.nodeGates.openedAtUs)
       checker.violate("INV-7", `${what}, having learnt nothing since its return`);
@@ -125,20 +142,51 @@ export class VmChecker {
       );
   }
 
+  /** Checks INV-10 when a step is sent to libvirt, and again when it takes effect. */
+  noteDomainStep({ id, vmKernel: kernel }: Host, step: VmStep): void {
+    if (!("vm" in step) || HARMLESS.has(step.kind)) return;
+    const { vm, kind } = step;
+    const { checker, commandChecker } = this.world;
+    if (isPlainName(vm) || kernel?.instances.get(vm)?.isPlain === true)
+      checker.violate("INV-10", `node ${id}: ${kind} changes the unmanaged domain ${vm}`);
+    const process = commandChecker?.recordOf(vm)?.handedBack?.process ?? null;
+    if (process !== null && process === kernel?.processOf(vm) && INTERRUPTING.has(kind))
+      checker.violate("INV-10", `node ${id}: ${kind} ends the process with which ${vm} was released`);
+  }
+
+  private whyUnsettled(hosts: readonly Host[], vm: string, isInitial: boolean): string[] {
+    const {
+      wanted = isInitial ? "running" : "undefined",
+      hold,
+      handedBack,
+    } = this.world.commandChecker?.recordOf(vm) ?? {};
+    const instanceOn = ({ up, vmKernel }: Host) => (up ? vmKernel?.instances.get(vm) : undefined);
+    if (wanted === "running") {
+      const at = hosts.filter((host) => host.serves(vm) && instanceOn(host)?.hold === undefined);
+      return at.length === 1 ? [] : [`${vm} runs on ${at.length} nodes`];
+    }
+    return hosts.flatMap((host) => {
+      const instance = instanceOn(host);
+      // A host that is in quarantine has no lease.
+      if (hold?.node === host.id && host.up)
+        return instance?.hold === hold.id || !host.nodeGates.open
+          ? []
+          : `node ${host.id} does not hold the disks of ${vm}`;
+      if (instance === undefined || instance.isPlain === true) return [];
+      if (handedBack?.process == null || handedBack.process !== host.vmKernel?.processOf(vm))
+        return `${vm} is ${wanted}, but node ${host.id} has an instance`;
+      return host.serves(vm) ? [] : `${vm} was released, and is cut off on node ${host.id}`;
+    });
+  }
+
   /** Describes each VM that should run and does not run on exactly one host, or should not and has an instance. */
   missing(): string[] {
     const { vmNames, commandChecker } = this.world;
     const hosts = [...this.world.hosts.values()];
-    const wrong = (vm: string, isInitial: boolean) => {
-      const wanted = commandChecker?.wantedOf(vm) ?? (isInitial ? "running" : "undefined");
-      if (wanted !== "running") {
-        const at = hosts.find(({ up, vmKernel }) => up && vmKernel?.instances.has(vm));
-        return at === undefined ? [] : [`${vm} is ${wanted}, but node ${at.id} has an instance`];
-      }
-      const at = hosts.filter((host) => host.serves(vm));
-      return at.length === 1 ? [] : [`${vm} runs on ${at.length} nodes`];
-    };
-    const ofVms = vmNames.flatMap((vm) => [...wrong(vm, true), ...wrong(otherNameOf(vm), false)]);
+    const ofVms = vmNames.flatMap((vm) => [
+      ...this.whyUnsettled(hosts, vm, true),
+      ...this.whyUnsettled(hosts, otherNameOf(vm), false),
+    ]);
     // A confirmation is not worth a barrier, so it waits for as long as a quorum needs the witness.
     const { nodes, totalVotes } = configOf(newestRevision(hosts).text);
     const votes = nodes.reduce(

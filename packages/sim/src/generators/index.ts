@@ -11,6 +11,7 @@ import { relocateAfter } from "./relocate-after.ts";
 import { slowSteps } from "./slow-steps.ts";
 import { stalls } from "./stalls.ts";
 import { storageGenerators } from "./storage.ts";
+import { toolGenerators } from "./tools.ts";
 import { twoHosts } from "./two-hosts.ts";
 import { witness } from "./witness.ts";
 
@@ -29,6 +30,7 @@ export const GENERATORS: readonly Generator[] = [
   ...mixedVersions,
   ...commandGenerators,
   ...stalls,
+  ...toolGenerators,
 ];
 
 export function generatorNamed(name: string): Generator | undefined {

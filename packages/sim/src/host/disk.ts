@@ -2,6 +2,7 @@ import type { EvaluatorState, NodeId, VmInventory, VmRecord } from "@quorate/con
 import type { FileName, FileState, GrantName } from "@quorate/core-failover";
 import type { StoredRecords, StoredRevision } from "@quorate/core-config";
 import type { BootState } from "@quorate/core-quorum";
+import type { BaselineFacts } from "@quorate/core-vm";
 import type { Random } from "../random.ts";
 
 const WRITE_MIN_US = 500;
@@ -20,6 +21,11 @@ export class Disk {
   vmInventory: VmInventory = { records: [] };
   readonly vmReplica = new Map<NodeId, readonly VmRecord[]>();
   vmIncarnation = 0;
+  /** libvirt's persistent definitions by name, and for each saved state the execution whose memory it has. */
+  readonly definitions = new Map<string, string>();
+  readonly savedStates = new Map<string, number>();
+  /** By UUID. */
+  readonly baselines = new Map<string, BaselineFacts>();
   /** This host's copy of the cluster's records. */
   records: StoredRecords = { table: null, isCommitted: false, isComplete: false };
   isFull = false;

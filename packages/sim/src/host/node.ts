@@ -2,7 +2,7 @@ import type { NodeId } from "@quorate/contracts";
 import { firstRevision } from "../world/config.ts";
 import { Host, type HostWorld } from "./host.ts";
 import type { Subscribers } from "./local-bus.ts";
-import type { Datagram, Network } from "../world/network.ts";
+import type { Datagram } from "../world/network.ts";
 import type { Process } from "./process.ts";
 import { ActuatorProcess } from "../processes/actuator-process.ts";
 import type { StepWorld } from "../processes/actuator-steps.ts";
@@ -11,16 +11,13 @@ import { EvaluatorProcess } from "../processes/evaluator-process.ts";
 import { MembershipProcess } from "../processes/membership-process.ts";
 import { WitnessProcess } from "../processes/witness-process.ts";
 import { PROCESS_NAMES, type ProcessName } from "../schedule.ts";
-import type { CommandChecker } from "../checkers/command-checker.ts";
 import type { RecordsDeps } from "../records/service.ts";
-import type { VmChecker } from "../checkers/vm-checker.ts";
+import type { HypervisorWorld } from "../vm/hypervisor.ts";
 
 type NodeWorld = HostWorld &
+  Omit<HypervisorWorld, "hosts"> &
   StepWorld & {
     readonly hosts: ReadonlyMap<NodeId, Node>;
-    readonly network: Network;
-    readonly vmChecker: VmChecker | null;
-    readonly commandChecker: CommandChecker | null;
   };
 
 /** A host with Quorate installed. It runs either the four services or the witness. */

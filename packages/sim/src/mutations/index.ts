@@ -15,6 +15,7 @@ import { LOST_CACHE_GUARDS } from "./lost-cache.ts";
 import { REPLICATION_GUARDS } from "./replication.ts";
 import { SLOW_STEP_GUARDS } from "./slow-steps.ts";
 import { STORAGE_GUARDS } from "./storage.ts";
+import { TOOL_GUARDS } from "./tools.ts";
 import { TWO_HOSTS_GUARDS } from "./two-hosts.ts";
 import { UNCHANGED_MESSAGE_GUARDS } from "./unchanged-messages.ts";
 import { UNPROTECTED } from "./unprotected.ts";
@@ -42,4 +43,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...UNCHANGED_MESSAGE_GUARDS,
   ...REPLICATION_GUARDS,
   ...LOST_CACHE_GUARDS,
+  ...TOOL_GUARDS,
 ];

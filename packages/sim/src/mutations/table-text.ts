@@ -37,7 +37,7 @@ both are removed together; the notes say so.
 
 For every catch, the same seed is run with the check in place and must violate nothing. **†** marks the rules that were
 added to the design because the first small model violated an invariant without them. "Seeds" gives the runs needed and
-the runs allowed. INV-1 to INV-9 are the invariants of [the protocol](../protocol.md), LIVENESS the bounds on recovery, LOST a guest that goes back in time,
+the runs allowed. INV-1 to INV-11 are the invariants of [the protocol](../protocol.md), LIVENESS the bounds on recovery, LOST a guest that goes back in time,
 and CASE a directed case that asserts the rule itself.
 
 `;

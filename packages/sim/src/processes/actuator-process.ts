@@ -22,7 +22,7 @@ import { CLUSTER_IP, configOf } from "../world/config.ts";
 import type { Host } from "../host/host.ts";
 import { SimulatedFilter } from "../host/kernel.ts";
 import type { RecordsService } from "../records/service.ts";
-import { VmActor } from "../vm/actor.ts";
+import { type HowToLeave, VmActor } from "../vm/actor.ts";
 import type { HypervisorWorld } from "../vm/hypervisor.ts";
 import { otherNameOf } from "../vm/storage.ts";
 import { executeStep, type StepWorld } from "./actuator-steps.ts";
@@ -43,7 +43,7 @@ export class ActuatorProcess extends LoopProcess {
   gate: LeaseGate | null = null;
   private loop: FailoverLoop | null = null;
   /** Null in a run without VMs. */
-  private actor: VmActor | null = null;
+  actor: VmActor | null = null;
   private readonly extensionChecker: ExtensionChecker;
   private readonly thread: ExtensionThread;
   private configText = "";
@@ -136,6 +136,7 @@ export class ActuatorProcess extends LoopProcess {
     this.thread.kill();
     this.loop = null;
     this.gate = null;
+    this.actor?.toolStarts.close();
     this.actor = null;
     this.host.watching = false;
     this.host.bus.leave(this.name);
@@ -217,10 +218,10 @@ export class ActuatorProcess extends LoopProcess {
   }
 
   /** Tells the VM loop that the host is stopping. Returns null if the loop cannot answer at once. */
-  leave(leftUs: number, keepsVms: boolean): Departure | null {
+  leave(leftUs: number, how: HowToLeave): Departure | null {
     let departure: Departure | null = null;
     this.deliverToVms((actor) => {
-      departure = actor.leave(leftUs, keepsVms);
+      departure = actor.leave(leftUs, how);
     });
     return departure;
   }

@@ -1,10 +1,18 @@
 /** The operator's commands for VMs, as the actuator on which they are issued carries them out. */
-import type { DesiredVm, VmRecord } from "@quorate/contracts";
+import { assertNever, nullIfExpected, type DesiredVm, type VmRecord } from "@quorate/contracts";
+import type { WriteOutcome } from "@quorate/core-config";
 import {
   afterCommand,
   afterCreation,
+  definitionSerial,
   desiredOf,
   isGivenUp,
+  runsHandedBack,
+  endsHold,
+  processToHandBack,
+  refuseToHandBack,
+  refuseToHold,
+  undoneRelease,
   shadowedRecords,
   type StoredRecord,
   type VmsLoop,
@@ -12,33 +20,59 @@ import {
   withDesired,
 } from "@quorate/core-vm";
 import type { CommandChecker } from "../checkers/command-checker.ts";
+import { uuidOfName } from "../domains/texts.ts";
 import type { Host } from "../host/host.ts";
 import type { VmCommand } from "../schedule.ts";
-import { replicaOf, settingsOf } from "../vm/initial-records.ts";
+import { replicaOf, settingsOf, uuidOf } from "../vm/initial-records.ts";
 import { otherNameOf } from "../vm/storage.ts";
 import type { RecordsClient } from "./client.ts";
 
 const CONFLICT_LIMIT_US = 5_000_000;
-const WANTED = { start: "running", stop: "stopped", forget: "undefined" } as const;
 
-type Site = { host: Host; loop: VmsLoop; records: RecordsClient; checker: CommandChecker };
+/** `start-here` and `start-by-tool` are the commands that another tool's start becomes. */
+export type Command = VmCommand | "start-here" | "start-by-tool" | "release" | "undo-release" | StoredEdit;
+/** `decided` gets the definition that it replaces, and the serial of the command if one is needed. */
+type StoredEdit = {
+  definition: string;
+  basedOn: number;
+  decided(before: string, serial: number | null): void;
+};
+export type Answer = WriteOutcome | "refused" | "unreachable";
+
+type Site = {
+  host: Host;
+  loop: VmsLoop;
+  records: RecordsClient;
+  checker: CommandChecker;
+  /** Whether a process outside Quorate has the disk of this VM. */
+  runsPlain(vm: string): boolean;
+};
 type Decision = { desired: DesiredVm; settings: Partial<VmRecord> };
 
-export function issueCommand(site: Site, vm: string, command: VmCommand): void {
+export function issueCommand(
+  site: Site,
+  vm: string,
+  command: Command,
+  ended: (answer: Answer) => void,
+): void {
   const { host, records, checker } = site;
   const { world } = host;
   const { cache } = records;
   const endUs = world.nowUs + CONFLICT_LIMIT_US;
-  const answer = (text: string) => {
+  const answer = (text: Answer) => {
     world.countFault(`vm-command-${text}`);
-    world.log(() => `node ${host.id} operator ${command} ${vm}: ${text}`);
+    world.log(
+      () => `node ${host.id} operator ${typeof command === "string" ? command : "edit"} ${vm}: ${text}`,
+    );
+    ended(text);
   };
   const attempt = () => {
     const decision = decide(site, vm, command);
     if (decision === null) return answer("refused");
     const { desired, settings } = decision;
+    if (desired.record.hold !== undefined && desired.record.wanted !== "stopped") return answer("refused");
     const sent = checker.noteSent(vm, desired.serial, settings);
-    const kind = command === "define" ? "definition" : "command";
+    const kind = "definition" in settings ? "definition" : "command";
     records.commit(cache.commitOf(cache.basis, [{ desired, xml: null }], kind), (result) => {
       const outcome = result?.outcome ?? "unknown";
       if (result !== null) checker.noteAnswered(sent, result.outcome, result.term);
@@ -48,11 +82,12 @@ export function issueCommand(site: Site, vm: string, command: VmCommand): void {
   };
   // The real command then goes to the VM's owner, which is not simulated.
   if (cache.hasOldHosts) return answer("refused");
-  records.read((failure) => (failure !== null || cache.ref === null ? answer("refused") : attempt()));
+  records.read((failure) => (failure !== null || cache.ref === null ? answer("unreachable") : attempt()));
 }
 
 /** Returns null if the command is refused. */
-function decide({ host, loop, records }: Site, vm: string, command: VmCommand): Decision | null {
+function decide(site: Site, vm: string, command: Command): Decision | null {
+  const { host, loop, records } = site;
   const { nodes, reports, members } = loop.cluster;
   const replica = nodes.every((node) => reports[node] !== undefined) ? [] : replicaOf(host.disk.vmReplica);
   const { desired: entries } = records.cache;
@@ -62,10 +97,21 @@ function decide({ host, loop, records }: Site, vm: string, command: VmCommand): 
     return { stored, before, current: before === undefined ? stored : withDesired(stored, before) };
   };
   const { stored, before, current } = basisOf(vm);
+  if (typeof command !== "string") {
+    if (current === undefined || current.record.wanted === "undefined") return null;
+    const settings = { definition: command.definition };
+    const isSame = current.record.definition === command.definition;
+    if (isSame) command.decided(command.definition, null);
+    if (isSame || command.basedOn !== definitionSerial(before)) return null;
+    const desired = afterCommand(stored, before, { by: null, settings });
+    command.decided(current.record.definition, desired.serial);
+    return { desired, settings };
+  }
   const definition = `${vm} ${host.world.nowUs}`;
-  if (current !== undefined && current.record.wanted !== "undefined") {
-    const settings = command === "define" ? { definition } : { wanted: WANTED[command] };
-    return { desired: afterCommand(stored, before, { by: null, settings }), settings };
+  if (current !== undefined && (current.record.wanted !== "undefined" || command === "undo-release")) {
+    const settings =
+      command === "define" ? { definition } : unlessRefused(() => settingsFor(site, current, command));
+    return settings && { desired: afterCommand(stored, before, { by: null, settings }), settings };
   }
   if (command !== "define") return null;
   // The checks of `vm define` for a name or a disk that is in use.
@@ -73,6 +119,8 @@ function decide({ host, loop, records }: Site, vm: string, command: VmCommand): 
   if (current !== undefined && current.record.released?.to !== null && isInView(current)) return null;
   if (current !== undefined && waitingSuccessors(current, entries).length > 0) return null;
   const other = basisOf(otherNameOf(vm));
+  if (runsHandedBack(current?.record) || runsHandedBack(other.current?.record) || site.runsPlain(vm))
+    return null;
   if (other.stored !== undefined && shadowedRecords([other.stored], entries).length > 0) return null;
   const user = other.current === undefined || isGivenUp(other.current.record) ? null : other.current;
   if (user !== null && (user.record.wanted !== "undefined" || isInView(user))) return null;
@@ -82,4 +130,56 @@ function decide({ host, loop, records }: Site, vm: string, command: VmCommand): 
     desired: afterCreation(stored, before, { by: null, settings, node: host.id, replaces }),
     settings,
   };
+}
+
+function unlessRefused<Result>(decide: () => Result): Result | null {
+  try {
+    return decide();
+  } catch (error) {
+    return nullIfExpected(error);
+  }
+}
+
+function settingsFor(
+  { host, loop }: Site,
+  { node, record }: StoredRecord,
+  command: Exclude<Command, "define" | StoredEdit>,
+): Partial<VmRecord> | null {
+  const { vm } = record;
+  const peers = {
+    nodes: loop.cluster.nodes.filter((each) => each !== host.id),
+    reports: loop.cluster.reports,
+  };
+  const process = host.vmKernel?.processOf(vm) ?? null;
+  switch (command) {
+    case "start":
+      return { wanted: "running" };
+    case "start-here":
+      return { wanted: "running", firstNode: host.id };
+    case "start-by-tool":
+      return { wanted: "running", firstNode: host.id, onlyByTool: true };
+    case "stop":
+      return { wanted: "stopped" };
+    case "forget":
+      return { wanted: "undefined" };
+    case "hold":
+      refuseToHold(
+        { node, record },
+        { node: host.id, peers, replications: new Map(), isFirmwareUnsaved: false },
+      );
+      return { hold: { id: uuidOf(host.world.nowUs), node: host.id } };
+    case "end-hold":
+      return endsHold(record, null) ? { hold: undefined } : null;
+    case "release":
+      if (node !== host.id) return null;
+      refuseToHandBack(record, { uuid: uuidOfName(vm), peers, hasSavedState: host.disk.savedStates.has(vm) });
+      return {
+        wanted: "undefined",
+        handedBack: { process: processToHandBack(record, process, loop.host.vms[vm]) },
+      };
+    case "undo-release":
+      return undoneRelease(record, record.handedBack?.process !== process);
+    default:
+      return assertNever(command);
+  }
 }

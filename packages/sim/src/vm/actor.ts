@@ -1,4 +1,4 @@
-import type { NodeId, PlacementName, VmAssignment } from "@quorate/contracts";
+import { drainLeftMs, type NodeId, type PlacementName, type VmAssignment } from "@quorate/contracts";
 import {
   type Departure,
   desiredOf,
@@ -11,16 +11,19 @@ import {
   type VmStep,
 } from "@quorate/core-vm";
 import { configOf } from "../world/config.ts";
+import type { ChangeDeps } from "../domains/changes.ts";
+import { Domains } from "../domains/domains.ts";
 import type { Host } from "../host/host.ts";
 import type { LoopProcess } from "../processes/loop-process.ts";
-import { Hypervisor, type HypervisorWorld } from "./hypervisor.ts";
+import { failed, Hypervisor, type HypervisorWorld } from "./hypervisor.ts";
 import { RecordsClient } from "../records/client.ts";
-import { issueCommand } from "../records/commands.ts";
+import { type Answer, type Command, issueCommand } from "../records/commands.ts";
 import type { RecordsService } from "../records/service.ts";
-import type { VmCommand } from "../schedule.ts";
 import { replicaOf } from "./initial-records.ts";
 import type { VmKernel } from "./kernel.ts";
 import { executeVmStep } from "./steps.ts";
+import { otherNameOf } from "./storage.ts";
+import { ToolStarts } from "./tool-starts.ts";
 
 const STORAGE_SETTLE_MS = 500;
 const BOOT_GRACE_MS = 3000;
@@ -29,6 +32,8 @@ const BOOT_GRACE_MS = 3000;
  * storage.
  */
 export const STORAGE_TIMEOUT_US = 2_500_000;
+
+export type HowToLeave = Parameters<VmsLoop["leave"]>[2];
 
 /** The actuator process that hosts the VM loop. */
 type Actuator = LoopProcess & {
@@ -45,6 +50,8 @@ export class VmActor {
   private readonly world: HypervisorWorld;
   private readonly hypervisor: Hypervisor;
   readonly loop: VmsLoop;
+  readonly domains: Domains | null;
+  readonly toolStarts: ToolStarts;
   /** Null on a host of an older version. */
   readonly records: RecordsClient | null;
   private readonly startedAtUs: number;
@@ -62,6 +69,7 @@ export class VmActor {
     this.host = host;
     this.world = world;
     this.hypervisor = new Hypervisor(host, kernel, world);
+    kernel.ends.clear();
     host.disk.vmIncarnation += 1;
     const start = {
       settings: this.settings(),
@@ -71,18 +79,49 @@ export class VmActor {
     };
     this.loop = new VmsLoop(start, this.vmsWorld(loopWorld));
     this.lastAdopted = { adopted: this.loop.host.adopted, atUs: Number.NEGATIVE_INFINITY };
+    this.toolStarts = new ToolStarts(actuator, this.loop, kernel, (vm, onlyByTool, ended) =>
+      this.command(vm, onlyByTool ? "start-by-tool" : "start-here", ended),
+    );
+    this.domains =
+      world.libvirtTools === undefined
+        ? null
+        : new Domains(actuator, this.loop, kernel, { checker: world.domainChecker, store: this.storeEdit });
     this.startedAtUs = host.nowUs();
     this.records = host.isOlder ? null : new RecordsClient(actuator, this.loop, actuator.findRecords);
   }
 
-  command(vm: string, command: VmCommand): void {
+  command(vm: string, command: Command, ended: (answer: Answer) => void = () => {}): void {
     const { host, loop, records } = this;
     const checker = this.world.commandChecker;
-    if (records !== null && checker !== null) issueCommand({ host, loop, records, checker }, vm, command);
+    const runsPlain = (name: string) =>
+      [...this.world.hosts.values()].some(
+        ({ up, vmKernel }) =>
+          up && [name, otherNameOf(name)].some((each) => vmKernel?.instances.get(each)?.isPlain),
+      );
+    if (records !== null && checker !== null)
+      issueCommand({ host, loop, records, checker, runsPlain }, vm, command, ended);
+    else ended("refused");
   }
 
-  leave(leftUs: number, keepsVms: boolean): Departure {
-    return this.loop.leave(leftUs, configOf(this.host.disk.revision.text), { keepsLocal: keepsVms });
+  release(vm: string, ended: (answer: Answer) => void): void {
+    this.domains?.prepareRelease(vm, (isReady) =>
+      isReady ? this.command(vm, "release", ended) : ended("refused"),
+    );
+  }
+
+  private readonly storeEdit: ChangeDeps["store"] = (vm, edit, take) => {
+    let decision: { before: string; serial: number | null } | undefined;
+    this.command(vm, { ...edit, decided: (before, serial) => (decision = { before, serial }) }, (answer) => {
+      if (decision === undefined || (answer !== "committed" && decision.serial !== null))
+        return take(answer === "refused" ? "UNSAFE" : "NOT_QUORATE");
+      this.world.domainChecker.noteStored(decision.before, edit.definition);
+      this.world.countFault("vm-edit-stored");
+      take(decision);
+    });
+  };
+
+  leave(leftUs: number, how: HowToLeave): Departure {
+    return this.loop.leave(leftUs, configOf(this.host.disk.revision.text), how);
   }
 
   configure(): void {
@@ -93,6 +132,7 @@ export class VmActor {
     if (topic === "report") {
       this.host.disk.vmReplica.set(body.node, body.records);
       this.loop.toMaster({ kind: "report", report: body });
+      if (body.node === this.host.id) this.domains?.loop.review();
       return this.records?.review();
     }
     if (topic === "statement") return this.onAssignment({ kind: topic, assignment: body });
@@ -158,8 +198,25 @@ export class VmActor {
     // A new assignment may start or resume a VM in the same step that adopts it.
     this.noteAdopted();
     this.world.vmChecker?.noteStep(host, step, this.lastAdopted);
+    // A start that only a tool may make ends as a stop if that fails.
+    if (step.kind === "save-records")
+      for (const { vm, onlyByTool } of step.records)
+        if (onlyByTool === true) this.world.commandChecker?.noteToolStop(vm);
     const isFirstListing = this.loop.host.instancesSeenAtUs === null;
-    executeVmStep(this.actuator, this.hypervisor, step, isFirstListing, this.actuator.asInput(answer));
+    const take = (outcome: VmOutcome) => {
+      if (step.kind === "start-copy" && this.domains !== null)
+        this.loop.toHost({ kind: "tool-done", vm: step.vm });
+      if (outcome.kind !== "copies-seen") return answer(outcome);
+      for (const vm of Object.keys(outcome.ends ?? {}))
+        if (this.hypervisor.kernel.ends.get(vm)?.isByTool === true)
+          this.world.commandChecker?.noteToolStop(vm);
+      answer(outcome);
+    };
+    const execute = () =>
+      executeVmStep(this.actuator, this.hypervisor, step, isFirstListing, this.actuator.asInput(take));
+    if (step.kind !== "start-copy" || this.domains === null) return execute();
+    if (step.record.started?.hold === undefined) return this.toolStarts.whenDecided(step.vm, execute);
+    this.domains.prepareHold(step.vm, (isReady) => (isReady ? execute() : answer(failed("MACHINE_BUSY"))));
   }
 
   private checkAssignment(assignment: VmAssignment): void {
@@ -199,13 +256,14 @@ export class VmActor {
       machines: {
         ...machines,
         ...(this.world.storage.hasSan ? { luns: ["lun"] } : {}),
+        ...(this.world.libvirtTools === "follow" && { libvirtTools: "follow" }),
         storageSettleMs: STORAGE_SETTLE_MS,
         relocateAfterMs: this.world.relocateAfterUs / 1000,
         bootGraceMs: BOOT_GRACE_MS,
         shutdownGraceMs: this.world.shutdownGraceUs / 1000,
         storagePatienceMs: STORAGE_TIMEOUT_US / 1000,
       },
-      blocked: [],
+      blocked: nodes.flatMap((node) => (drainLeftMs(node, host.wallClockMs()) > 0 ? node.id : [])),
       devices: [],
       devicesKey: "",
       watchdog: null,

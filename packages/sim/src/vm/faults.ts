@@ -1,7 +1,9 @@
 import { assertNever } from "@quorate/contracts";
 import type { Node } from "../host/node.ts";
+import type { Answer } from "../records/commands.ts";
 import type { FaultKind, NodeRef } from "../schedule.ts";
 import { startGuestWrites } from "./hypervisor.ts";
+import { useTool } from "./tools.ts";
 import type { World } from "../world/world.ts";
 
 type VmFault = Extract<
@@ -22,6 +24,7 @@ type VmFault = Extract<
 
 /** How long a process is down while another version replaces it. */
 const REPLACE_US = 50_000;
+const UNPROTECT_US = 300_000;
 
 /** Applies one VM action. Returns false if the run has no VMs or the action had no target. */
 export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeRef) => Node | null): boolean {
@@ -30,7 +33,7 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     case "vm-end": {
       const host = world.all.find((each) => each.up && each.vmKernel?.instances.has(action.vm));
       if (host === undefined) return false;
-      host.vmKernel?.end(action.vm);
+      host.vmKernel?.end(action.vm, "died");
       host.actuator.vmsChanged();
       return true;
     }
@@ -61,6 +64,10 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
       host.actuator.deliverToVms((actor) => actor.command(action.vm, action.command));
       return true;
     }
+    case "vm-tool":
+      return useTool(world, action.vm, action.action);
+    case "vm-release":
+      return release(world, action);
     case "vm-move": {
       const target = resolve(action.to);
       if (target === null) return false;
@@ -142,6 +149,27 @@ export function healVms(world: World): void {
   for (const host of world.hosts.values()) if (host.storageGone !== null) setStorage(host, null);
 }
 
+/** Like the command, it first unprotects the VM, and protects it again unless it ends up released. */
+function release(world: World, { vm, isUndo }: VmFault & { kind: "vm-release" }): boolean {
+  const owner = world.all.find(({ id, actuator }) => actuator.actor?.loop.inventory.find(vm)?.node === id);
+  if (owner === undefined) return false;
+  const protect = (isWanted: boolean) =>
+    owner.actuator.deliverToVms(({ loop }) =>
+      loop.toHost({ kind: "protection", vms: [vm], protected: isWanted, by: null }),
+    );
+  const ended = (answer: Answer) => {
+    if (answer !== "unknown" && (answer === "committed") === (isUndo === true))
+      world.after(UNPROTECT_US, () => protect(true));
+  };
+  if (isUndo !== true) protect(false);
+  world.after(UNPROTECT_US, () =>
+    owner.actuator.deliverToVms((actor) =>
+      isUndo === true ? actor.command(vm, "undo-release", ended) : actor.release(vm, ended),
+    ),
+  );
+  return true;
+}
+
 function install(host: Node, version: "older" | "present"): void {
   host.isOlder = version === "older";
   if (host.up) host.restart(["distributor", "actuator"], REPLACE_US);
@@ -161,6 +189,7 @@ function pauseByOthers(world: World, host: Node, vm: string, forUs: number): boo
   const { vmKernel: kernel } = host;
   const instance = kernel?.instances.get(vm);
   if (kernel === null || instance?.state !== "running" || instance.migration !== null) return false;
+  if (instance.hold !== undefined) return false;
   instance.state = "paused";
   host.actuator.vmsChanged();
   host.inThisBoot(forUs, () => {

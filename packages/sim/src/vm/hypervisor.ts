@@ -1,10 +1,12 @@
 import { type NodeId, receivedCode } from "@quorate/contracts";
-import type { VmOutcome, VmStep } from "@quorate/core-vm";
+import { runsHandedBack, type VmOutcome, type VmStep } from "@quorate/core-vm";
 import type { Host } from "../host/host.ts";
 import type { Network } from "../world/network.ts";
 import type { ClusterSetup } from "../options.ts";
 import type { Timeline } from "../world/timeline.ts";
 import type { CommandChecker } from "../checkers/command-checker.ts";
+import type { DomainChecker } from "../checkers/domain-checker.ts";
+import type { Schedule } from "../schedule.ts";
 import type { VmChecker } from "../checkers/vm-checker.ts";
 import type { VmKernel } from "./kernel.ts";
 import type { SharedStorage } from "./storage.ts";
@@ -23,6 +25,8 @@ export type HypervisorWorld = Timeline & {
   readonly storage: SharedStorage;
   readonly vmChecker: VmChecker | null;
   readonly commandChecker: CommandChecker | null;
+  readonly libvirtTools: Schedule["libvirtTools"];
+  readonly domainChecker: DomainChecker;
   readonly relocateAfterUs: number;
   readonly shutdownGraceUs: number;
 };
@@ -44,6 +48,7 @@ export class Hypervisor {
     if (!("vm" in step)) return failed("NO_SUCH_MACHINE");
     const { vm } = step;
     const instance = kernel.instances.get(vm);
+    this.checkTarget(step);
     switch (step.kind) {
       case "start-copy": {
         const { storage } = this.world;
@@ -53,9 +58,16 @@ export class Hypervisor {
         // No gate holds a block device, so on a SAN a start succeeds even if the host has been fenced meanwhile.
         const isCutOff = storage.kindOf(vm) !== "san" && !kernel.isOpen(vm, "storage");
         if (host.storageGone !== null || isCutOff) return failed("STORAGE_GONE");
+        if (start?.restores === true) this.world.domainChecker.noteRestore(host, vm);
         const execution = storage.begin(vm, host.nowUs(), start?.orderedAtUs ?? host.nowUs());
         this.mount(vm);
-        kernel.instances.set(vm, { state: "running", execution, migration: null });
+        kernel.instances.set(vm, {
+          state: "running",
+          execution,
+          migration: null,
+          hold: step.record.started?.hold,
+        });
+        kernel.ends.delete(vm);
         this.world.vmChecker?.noteActing(host, vm);
         this.world.log(() => `node ${host.id} execution ${execution.id} of ${vm} runs`);
         // The guest's first request fails on the reset connection, so QEMU pauses it before the start is answered.
@@ -73,6 +85,8 @@ export class Hypervisor {
       case "pause-copy":
         if (instance?.state !== "running") return failed("NOT_RUNNING");
         instance.state = "paused";
+        // The command of a hold is killed instead.
+        if (instance.hold !== undefined) instance.execution = null;
         return { kind: "done" };
       case "resume-copy":
         if (instance !== undefined) Object.assign(instance, { hasDiskError: false, hasLatePause: false });
@@ -85,13 +99,17 @@ export class Hypervisor {
         startGuestWrites(host, kernel, vm);
         return { kind: "done" };
       case "destroy-copy":
-        kernel.end(vm);
+        kernel.end(vm, "destroyed");
         return { kind: "done" };
       case "migrate-copy":
         return this.migrated(vm, step.to);
       default:
         return failed("NOT_HERE");
     }
+  }
+
+  checkTarget(step: VmStep): void {
+    this.world.vmChecker?.noteDomainStep(this.host, step);
   }
 
   isOnNfs(vm: string): boolean {
@@ -142,6 +160,7 @@ export class Hypervisor {
     if (other.storageGone !== null || !kernel.isOpen(vm, "storage") || kernel.instances.has(vm)) return;
     if (this.isOnNfs(vm) && !kernel.mounts.has(vm)) return;
     kernel.instances.set(vm, { state: "incoming", execution: null, migration: null });
+    kernel.ends.delete(vm);
     source.migration = { to, cancelled: false };
     other.actuator.vmsChanged();
   }
@@ -215,4 +234,10 @@ export function failed(code: string): VmOutcome {
 
 export function failure(code: string) {
   return { code: receivedCode(code), message: code, hint: "It is tried again." };
+}
+
+/** Whether a released VM still has its placement, but no longer that process. The real drivers hide any later one. */
+export function hasReleasedEnded({ disk, vmKernel }: Host, vm: string): boolean {
+  const saved = disk.vmInventory.records.find((record) => record.vm === vm);
+  return runsHandedBack(saved) && vmKernel?.processOf(vm) !== saved?.handedBack?.process;
 }

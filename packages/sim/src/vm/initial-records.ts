@@ -48,3 +48,7 @@ export function firstRecords(
 export function replicaOf(byHost: ReadonlyMap<NodeId, readonly VmRecord[]>): StoredRecord[] {
   return [...byHost].flatMap(([node, list]) => list.map((record) => ({ node, record })));
 }
+
+export function uuidOf(number: number): string {
+  return `00000000-0000-4000-8000-${number.toString(16).padStart(12, "0")}`;
+}

@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import type { GateOpening, SeenInstance } from "@quorate/core-vm";
+import type { GateOpening, InstanceEnd, SeenInstance } from "@quorate/core-vm";
 import type { StorageKind } from "../schedule.ts";
 import type { Execution } from "./storage.ts";
 
@@ -12,6 +12,20 @@ export type GuestInstance = {
   isIdle?: boolean;
   /** A pause has timed out, and takes effect once the guest's writes are done. */
   hasLatePause?: boolean;
+  /** The id of the hold for which this instance runs a command instead of a guest. */
+  hold?: string | undefined;
+  /** It is the process of an unmanaged domain, and no gate holds it. */
+  isPlain?: true;
+};
+
+/** Another program's start that waits in the start guard. */
+export type HookedStart = {
+  readonly vm: string;
+
+  /** The hook cannot tell a revert from other starts of a domain with snapshots. */
+  readonly purpose: "boot" | "restore" | "unknown";
+  isDecided: boolean;
+  readonly startPlain: () => void;
 };
 
 export type VmKernelDeps = {
@@ -37,6 +51,10 @@ const CENTURY_US = 36_500 * 86_400_000_000;
  */
 export class VmKernel {
   readonly instances = new Map<string, GuestInstance>();
+  /** How each domain's last process ended, as far as the running actuator has had libvirt's event. */
+  readonly ends = new Map<string, { how: InstanceEnd; isByTool: boolean }>();
+  /** While a start waits here, libvirt lists no domains and takes no command for that one. */
+  readonly hooked = new Map<string, HookedStart>();
   /** The VMs that Quorate paused. The real actuator records them in the run directory, which a reboot also clears. */
   readonly pausedByUs = new Set<string>();
   /** The number of hypervisor commands in flight. A restarted actuator waits for them before it lists the instances. */
@@ -44,7 +62,7 @@ export class VmKernel {
   /** The VMs' NFS mounts, each with the execution that it was made for. They outlive the instances. */
   readonly mounts = new Map<string, Execution>();
   /** The starts in flight: when each one was ordered, and whether its connections have been reset since. */
-  readonly starts = new Map<string, { orderedAtUs: number; wasReset: boolean }>();
+  readonly starts = new Map<string, { orderedAtUs: number; wasReset: boolean; restores: boolean }>();
   /** The NFS mounts in flight for live migrations. Destroying the VM aborts its mount. */
   readonly arrivals = new Map<string, { isAborted: boolean }>();
   /** The lock that the SAN driver's child processes hold. */
@@ -127,9 +145,14 @@ export class VmKernel {
   }
 
   /** Ends the VM's process. It has no request in flight on a block device by then. */
-  end(vm: string): void {
-    this.instances.delete(vm);
+  end(vm: string, how: InstanceEnd, isByTool = false): void {
+    if (this.instances.delete(vm)) this.ends.set(vm, { how, isByTool });
     if (this.deps.kindOf(vm) === "san") this.sockets.delete(vm);
+  }
+
+  /** Identifies the VM's process, as the stamp of libvirt's pid file does. */
+  processOf(vm: string): string | null {
+    return this.instances.get(vm)?.execution?.id.toString() ?? null;
   }
 
   /** Sends libvirt's lifecycle event to the actuator. */

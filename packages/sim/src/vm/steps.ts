@@ -1,7 +1,7 @@
 import { assertNever, KERNEL_TICK_US } from "@quorate/contracts";
 import type { VmOutcome, VmStep } from "@quorate/core-vm";
 import type { LoopProcess } from "../processes/loop-process.ts";
-import { failed, type Hypervisor } from "./hypervisor.ts";
+import { failed, hasReleasedEnded, type Hypervisor } from "./hypervisor.ts";
 import type { GuestInstance, VmKernel } from "./kernel.ts";
 import { fence, join } from "./san-steps.ts";
 import { mountForArrival, shutDown } from "./waiting-steps.ts";
@@ -33,9 +33,12 @@ export function executeVmStep(
   const { kernel } = hypervisor;
   const random = host.random("machines");
   const command = (act: () => VmOutcome) => actuator.sendCommand(incarnation, step.kind, act, answer);
+  if (step.kind === "destroy-copy" && (step.isGone === true || hasReleasedEnded(host, step.vm)))
+    return command(() => DONE);
+  hypervisor.checkTarget(step);
   switch (step.kind) {
     case "inspect-copies":
-      return inspect(actuator, kernel, isFirstListing, answer);
+      return inspect(actuator, kernel, step, isFirstListing, answer);
     case "inspect-gates":
       return command(() => ({ kind: "gates-seen", open: kernel.readGates() }));
     case "renew-gates":
@@ -74,9 +77,11 @@ export function executeVmStep(
         return mountForArrival(actuator, hypervisor, step, answer);
       const [minUs, maxUs] = durationRangeUs(step);
       const { boot } = host;
+      // libvirt lists its domains during a migration.
+      const pending = step.kind === "migrate-copy" ? 0 : 1;
       const finish: Answer = (outcome) => {
-        if (host.boot === boot) kernel.pending -= 1;
-        if (actuator.incarnation !== incarnation) return;
+        if (host.boot === boot) kernel.pending -= pending;
+        if (actuator.incarnation !== incarnation) return pending === 0 ? kernel.notifyChanged() : undefined;
         if (step.kind === "resume-copy" && outcome.kind === "done") kernel.pausedByUs.delete(step.vm);
         answer(outcome);
       };
@@ -85,7 +90,7 @@ export function executeVmStep(
         if (step.kind === "pause-copy") kernel.pausedByUs.add(step.vm);
         const arrival = step.kind === "destroy-copy" ? kernel.arrivals.get(step.vm) : undefined;
         if (arrival !== undefined) arrival.isAborted = true;
-        kernel.pending += 1;
+        kernel.pending += pending;
         const fromUs = host.nowUs() + host.commandUs();
         if (step.kind === "migrate-copy")
           host.world.at(fromUs, () => {
@@ -93,6 +98,7 @@ export function executeVmStep(
           });
         const end = (): void => {
           if (!host.up || host.boot !== boot) return;
+          if (kernel.hooked.has(step.vm)) return host.world.after(POLL_US, end);
           if (step.kind === "migrate-copy" && hypervisor.migrationHangs(step.vm))
             return host.world.after(POLL_US, end);
           const drains = step.kind === "pause-copy" || step.kind === "resume-copy";
@@ -152,8 +158,15 @@ function start(
   const { vm } = step;
   const standIn: GuestInstance = { state: "incoming", execution: null, migration: null };
   actuator.performIfAlive(incarnation, step.kind, () => {
+    // A tool's start that waits goes on as this one. Quorate's own start discards a saved state.
+    const hooked = kernel.hooked.get(vm);
+    const restores = hooked?.purpose === "restore";
+    const isHold = step.record.started?.hold !== undefined;
+    if (!isHold && hooked === undefined && step.record.onlyByTool === true)
+      return host.inThisBoot(0, () => answer({ kind: "not-started", vm }));
+    if (!isHold && !kernel.hooked.delete(vm)) host.disk.savedStates.delete(vm);
     kernel.pausedByUs.delete(vm);
-    kernel.starts.set(vm, { orderedAtUs: host.nowUs(), wasReset: false });
+    kernel.starts.set(vm, { orderedAtUs: host.nowUs(), wasReset: false, restores });
     kernel.pending += 1;
     const commandUs = host.commandUs();
     const giveUpAtUs = host.nowUs() + commandUs + START_TIMEOUT_US;
@@ -184,13 +197,23 @@ function start(
 }
 
 /** Lists all instances. The first listing waits until the commands of the previous incarnation have completed. */
-function inspect(actuator: LoopProcess, kernel: VmKernel, isFirst: boolean, answer: Answer): void {
+function inspect(
+  actuator: LoopProcess,
+  kernel: VmKernel,
+  { vms }: VmStep & { kind: "inspect-copies" },
+  isFirst: boolean,
+  answer: Answer,
+): void {
   const { host, incarnation } = actuator;
   const poll = () => {
     if (actuator.incarnation !== incarnation) return;
-    if (isFirst && kernel.pending > 0) return host.world.after(POLL_US, poll);
-    const instances = [...kernel.instances].map(([vm, { state, hasDiskError }]) => ({
-      ...{ vm, state },
+    if (kernel.hooked.size > 0 || (isFirst && kernel.pending > 0)) return host.world.after(POLL_US, poll);
+    const listed = [...kernel.instances].filter(([vm]) => !hasReleasedEnded(host, vm));
+    const ended = [...kernel.ends].filter(([vm]) => vms.includes(vm) && !kernel.instances.has(vm));
+    const ends = Object.fromEntries(ended.map(([vm, { how }]) => [vm, how]));
+    const instances = listed.map(([vm, { state, hasDiskError, migration }]) => ({
+      vm,
+      state: state === "running" && migration !== null ? ("migrating" as const) : state,
       ...(state === "paused" && !kernel.pausedByUs.has(vm) && hasDiskError !== true
         ? { held: true as const }
         : {}),
@@ -198,7 +221,7 @@ function inspect(actuator: LoopProcess, kernel: VmKernel, isFirst: boolean, answ
     actuator.sendCommand(
       incarnation,
       "inspect-copies",
-      () => ({ kind: "copies-seen" as const, copies: instances }),
+      () => ({ kind: "copies-seen" as const, copies: instances, ends }),
       answer,
     );
   };

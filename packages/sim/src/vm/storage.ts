@@ -18,6 +18,11 @@ export function otherNameOf(vm: string): string {
   return vm.endsWith(NEXT) ? diskOf(vm) : vm + NEXT;
 }
 
+/** Whether this is the name of a domain that Quorate never manages. Its disk is not on the shared storage. */
+export function isPlainName(vm: string): boolean {
+  return vm.startsWith("plain");
+}
+
 function diskOf(vm: string): string {
   return vm.endsWith(NEXT) ? vm.slice(0, -NEXT.length) : vm;
 }

@@ -36,7 +36,7 @@ export function shutDown(
       const isDone =
         instance.state === "running" && !kernel.hasQueued(vm) && host.nowUs() >= host.shutdownSlowUntilUs;
       if (!isDone && !(isAwaited && host.nowUs() >= killAtUs)) return host.inThisBoot(POLL_US, poll);
-      kernel.end(vm);
+      kernel.end(vm, isDone ? "shut-down" : "destroyed");
       if (!isDone) host.world.countFault("vm-shutdown-forced");
       if (isAwaited) answer(isDone ? { kind: "done" } : { kind: "done", forced: true });
       else kernel.notifyChanged();

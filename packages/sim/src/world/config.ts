@@ -36,11 +36,11 @@ const VMS_CONFIG: VmsConfig = {
 const SERVICE_START_LIMIT_MS = 10_000;
 const SERVICE_STOP_LIMIT_MS = 2_000;
 
-export type ListedNode = { id: NodeId; prio: number; votes: number };
+export type ListedNode = { id: NodeId; prio: number; votes: number; maintenanceUntil?: string | undefined };
 
 /**
  * Writes a configuration in a small grammar that is much faster to parse than cluster.conf. Its lines are `totem TOKEN
- * RINGS TRANSPORT [apart]`, `version N`, `node ID PRIO VOTES`, `witness ID`, `two_node HEAD_START`, `routes` and, while
+ * RINGS TRANSPORT [apart]`, `version N`, `node ID PRIO VOTES [DRAINED_UNTIL]`, `witness ID`, `two_node HEAD_START`, `routes` and, while
  * automation is off, `disarmed UNTIL`.
  */
 export function formatConfig(version: number, setup: ClusterSetup, nodes: readonly ListedNode[]): string {
@@ -94,7 +94,12 @@ function parse(text: string): ClusterConfig {
     else if (keyword === "two_node") headStartMs = Number(rest[0]);
     else if (keyword === "routes") hasRoutes = true;
     else if (keyword === "node")
-      nodes.push({ id: Number(rest[0]), prio: Number(rest[1]), votes: Number(rest[2]) });
+      nodes.push({
+        id: Number(rest[0]),
+        prio: Number(rest[1]),
+        votes: Number(rest[2]),
+        ...(rest[3] !== undefined && { maintenanceUntil: rest[3] }),
+      });
     else if (line !== "") throw new Error(`the simulator's own document is broken: ${line}`);
   }
   nodes.sort((left, right) => left.id - right.id);
@@ -139,7 +144,8 @@ function digestOf(text: string): string {
 /** Returns the text with the line of one node replaced, or removed if `node` is null. */
 export function withNode(text: string, id: NodeId, node: ListedNode | null): string {
   const otherLines = text.split("\n").filter((line) => line !== "" && !line.startsWith(`node ${id} `));
-  if (node !== null) otherLines.push(`node ${id} ${node.prio} ${node.votes}`);
+  if (node !== null)
+    otherLines.push(`node ${id} ${node.prio} ${node.votes} ${node.maintenanceUntil ?? ""}`.trimEnd());
   return [...otherLines, ""].join("\n");
 }
 

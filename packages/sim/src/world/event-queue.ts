@@ -19,10 +19,11 @@ export class EventQueue<Payload> {
     heap[index] = entry;
   }
 
-  pop(): { atUs: number; payload: Payload } | undefined {
+  pop(untilUs: number): { atUs: number; payload: Payload } | undefined {
     const first = this.heap[0];
+    if (first === undefined || first.atUs > untilUs) return undefined;
     const last = this.heap.pop();
-    if (first === undefined || last === undefined) return undefined;
+    if (last === undefined) return undefined;
     if (this.heap.length > 0) this.sink(last);
     return first;
   }

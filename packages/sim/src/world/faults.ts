@@ -135,6 +135,20 @@ export function applyFault(world: World, action: FaultKind): boolean {
       return onNodeOrAll(world, action.target, (id) => world.operator.move(id));
     case "drain":
       return onHost(world, action.node, (host) => world.operator.drain(host, action));
+    case "rolling-reboot":
+      return onHost(world, action.via, (host) =>
+        action.isCancel === true ? world.maintenance.cancelReboot(host) : world.maintenance.reboot(host),
+      );
+    case "cluster-shutdown":
+      return onHost(world, action.via, (host) => world.maintenance.shutDown(host, action.downUs));
+    case "expect-taken-down":
+      world.maintenance.checker.expectTakenDown(action.hosts);
+      return true;
+    case "expect-edits-stored":
+      world.domainChecker.expectStored();
+      return true;
+    case "vm-tool":
+    case "vm-release":
     case "vm-end":
     case "vm-pause":
     case "vm-protection":
@@ -191,6 +205,7 @@ export function healFaults(world: World): void {
   world.foreignUntilUs = 0;
   world.powerDevices.silent.clear();
   healVms(world);
+  world.maintenance.interrupt();
   const listed = listedNodes(world);
   for (const host of world.hosts.values()) {
     host.disk.isFull = false;

@@ -15,6 +15,8 @@ type OperatedWorld = Timeline & {
   addHost(id: NodeId, text: string): Node;
 };
 
+type HostStop = { downUs: number; keepsVms?: boolean; powersOff?: boolean };
+
 /** Simulates an administrator at the command line, who sends a request to a node, reads the reply and retries. */
 export class Operator {
   private readonly world: OperatedWorld;
@@ -34,9 +36,9 @@ export class Operator {
 
   /**
    * Stops a host cleanly, as the supervisor does: it evacuates the VMs, drains the evaluator, takes the actuator down
-   * and sends the goodbye heartbeats. The processes restart after `downUs`.
+   * and sends the goodbye heartbeats. The processes restart after `downUs`, or the host boots then.
    */
-  drain(host: Node, { downUs, keepsVms = false }: { downUs: number; keepsVms?: boolean }): void {
+  drain(host: Node, { downUs, keepsVms = false, powersOff = false }: HostStop): void {
     const { world } = this;
     const { boot } = host;
     const here = () => host.up && host.boot === boot && this.draining.has(host);
@@ -45,7 +47,7 @@ export class Operator {
     const evacuate = () => {
       if (!here()) return;
       const leftUs = Math.max(0, leaveUntilUs - world.nowUs);
-      const departure = host.actuator.leave(leftUs, keepsVms);
+      const departure = host.actuator.leave(leftUs, { keepsLocal: keepsVms });
       if (departure?.mayGo !== true && leftUs > 0) return world.after(EVACUATION_POLL_US, evacuate);
       world.countFault(departure?.mayGo === true ? "vm-host-emptied" : "vm-host-cut-short");
       drain();
@@ -71,6 +73,10 @@ export class Operator {
       world.after(50_000, () => {
         if (!here()) return;
         this.draining.delete(host);
+        if (powersOff) {
+          host.powerOff();
+          return world.after(downUs, () => host.powerOn());
+        }
         for (const process of host.processes) {
           process.kill();
           host.startLater(process.name, downUs);

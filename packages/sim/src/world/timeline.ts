@@ -100,8 +100,8 @@ export class Timeline {
     // This is the run's only yield to the event loop. It lets a caller that runs many seeds handle I/O between them.
     await new Promise((resolve) => setImmediate(resolve));
     while (!isOver()) {
-      const event = this.queue.pop();
-      if (event === undefined || event.atUs > endUs) break;
+      const event = this.queue.pop(endUs);
+      if (event === undefined) break;
       this.nowUs = event.atUs;
       this.events += 1;
       this.mix(event.atUs);

@@ -1,8 +1,10 @@
 import type { NodeId } from "@quorate/contracts";
 import { Checker } from "../checkers/checker.ts";
 import { CommandChecker } from "../checkers/command-checker.ts";
+import { DomainChecker } from "../checkers/domain-checker.ts";
 import { CLUSTER_IP, formatConfig } from "./config.ts";
 import type { Host } from "../host/host.ts";
+import { Maintenance } from "../maintenance/maintenance.ts";
 import { Neighbours } from "./routers.ts";
 import { Network } from "./network.ts";
 import { Node } from "../host/node.ts";
@@ -40,6 +42,11 @@ export class World extends Timeline {
   readonly vmNames: readonly string[];
   readonly relocateAfterUs: number;
   readonly shutdownGraceUs: number;
+  readonly libvirtTools: Schedule["libvirtTools"];
+  readonly domainChecker = new DomainChecker((invariant, message) =>
+    this.checker.violate(invariant, message),
+  );
+  readonly maintenance = new Maintenance(this);
   readonly vmChecker: VmChecker | null;
   /** Null if the run has no VMs. The hosts then keep no records either. */
   readonly commandChecker: CommandChecker | null;
@@ -65,6 +72,7 @@ export class World extends Timeline {
     this.vmNames = vmNames(schedule.machines ?? 0);
     this.relocateAfterUs = schedule.relocateAfterUs ?? 0;
     this.shutdownGraceUs = schedule.shutdownGraceUs ?? 1_000_000;
+    this.libvirtTools = schedule.libvirtTools;
     const hasVms = this.vmNames.length > 0;
     this.commandChecker = hasVms
       ? new CommandChecker(this, (invariant, message) => this.checker.violate(invariant, message))

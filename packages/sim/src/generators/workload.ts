@@ -1,0 +1,99 @@
+/** What every default seed adds to its generator's faults: VMs, and what administrators and other programs do to them. */
+import type { FaultAction, FaultKind, StorageKind, ToolAction, VmCommand } from "../schedule.ts";
+import { otherNameOf } from "../vm/storage.ts";
+import { drawLengthUs, ids, sorted } from "./draw.ts";
+import type { Generator, GeneratorInput } from "./generator.ts";
+import { SETTLE_TOKENS, VMS } from "./rounds.ts";
+
+/** A start may hang for 60 s, and a quarantine lasts up to 64 tokens. */
+const OVERTIME_US = 70_000_000;
+const PLAIN = ["plain1", "plain2"];
+const STORAGES: readonly StorageKind[][] = [["nbd"], ["nfs"], ["nfs", "san", "nbd"]];
+const ENDS: readonly ToolAction[] = ["shutdown", "destroy", "save"];
+
+export function withWorkload(base: Generator): Generator {
+  return {
+    ...base,
+    generate(input) {
+      const { random, tokenUs, faultUs } = input;
+      const schedule = base.generate(input);
+      // A reboot changes the master, and VMs delay a readmission, so the generator's predictions no longer hold.
+      const faults = schedule.actions.filter(({ kind }) => kind !== "expect");
+      // The unprotected VM of a removed node would correctly wait for an operator who confirms that the node is off.
+      const mayRelease = !faults.some(({ kind }) => kind === "remove-node");
+      const own = maintenance(input);
+      const everyUs = tokenUs * random.pick([1, 2, 4]);
+      for (let fromUs = SETTLE_TOKENS * tokenUs; fromUs < faultUs; fromUs += random.between(1, 2 * everyUs)) {
+        let atUs = fromUs;
+        for (const action of random.pick(sequences(input))) {
+          if (mayRelease || action.kind !== "vm-release") own.push({ ...action, atUs });
+          atUs += drawLengthUs(random, tokenUs);
+        }
+      }
+      return {
+        ...schedule,
+        machines: VMS.length,
+        libvirtTools: random.chance(0.85) ? "follow" : "ignore",
+        overtimeUs: OVERTIME_US,
+        storageKinds: random.pick(STORAGES),
+        relocateAfterUs: random.pick([0, 2 * tokenUs]),
+        actions: sorted([...faults, ...own]),
+      };
+    },
+  };
+}
+
+/** Each sequence ends with a running VM if nothing interferes, so that most VMs run for most of the time. */
+function sequences(input: GeneratorInput): FaultKind[][] {
+  const { random, tokenUs } = input;
+  const [vm, plain, node] = [random.pick(VMS), random.pick(PLAIN), random.pick(ids(input))];
+  const forUs = drawLengthUs(random, 2 * tokenUs);
+  const end = random.pick(ENDS);
+  const tool = (action: ToolAction, name = vm): FaultKind => ({ kind: "vm-tool", vm: name, action });
+  const command = (what: VmCommand, name = vm): FaultKind => ({
+    kind: "vm-command",
+    vm: name,
+    command: what,
+    via: node,
+  });
+  const move: FaultKind = { kind: "vm-move", vm, to: node };
+  const release: FaultKind = { kind: "vm-release", vm };
+  return [
+    [move],
+    [move, command("stop"), command("start")],
+    [{ kind: "vm-end", vm }],
+    [{ kind: "vm-pause", vm, forUs }],
+    [{ kind: "storage-gone", node, forUs }],
+    [command("define"), command("end-hold"), command("start")],
+    [command("forget"), command("define", random.chance(0.2) ? otherNameOf(vm) : vm)],
+    [command("stop"), command("hold"), tool("start"), command("end-hold"), command("start")],
+    [release, move, { ...release, isUndo: true }],
+    [release, tool(end), tool("start"), tool("destroy"), command("define")],
+    [tool(end), tool("start")],
+    [tool(end), command("start")],
+    [tool("revert")],
+    [tool("edit"), tool("add-device"), tool("edit")],
+    [tool("add-device"), move, tool("edit")],
+    [tool(random.pick(["edit", "bad-edit", "undefine"] as const)), command("define"), tool("edit")],
+    [tool("save"), command("start"), tool("shutdown"), tool("start")],
+    [tool("start", plain), tool("migrate", plain), tool("migrate", plain)],
+    [tool("revert", plain), { kind: "vm-pause", vm: plain, forUs }, tool(end, plain)],
+  ];
+}
+
+/** Half of the runs have none. A command is repeated, because faults often make the cluster refuse it. */
+function maintenance(input: GeneratorInput): FaultAction[] {
+  const { random, tokenUs, faultUs } = input;
+  const when = () => ({ atUs: random.between(3 * tokenUs, faultUs), via: random.pick(ids(input)) });
+  const reboot = (): FaultAction => ({ ...when(), kind: "rolling-reboot" });
+  const reboots = [{ ...reboot(), atUs: SETTLE_TOKENS * tokenUs }, reboot(), reboot()];
+  const cancel: FaultAction = { ...when(), kind: "rolling-reboot", isCancel: true };
+  const shutdown: FaultAction = {
+    ...when(),
+    kind: "cluster-shutdown",
+    downUs: drawLengthUs(random, tokenUs),
+  };
+  return random.chance(0.5)
+    ? []
+    : random.pick([reboots, [...reboots, cancel], [...reboots, shutdown], [shutdown]]);
+}
