@@ -40,7 +40,7 @@ export type {
   DomainOutcome,
   DomainStep,
 } from "./domains/steps.ts";
-export { belongsTo, mayBeDefined } from "./domains/views.ts";
+export { mayBeDefined } from "./domains/views.ts";
 export { shadowedRecords, waitingSuccessors } from "./forgotten.ts";
 export {
   digestsOf,

@@ -86,6 +86,14 @@ describe("a VM that only a tool may start", () => {
     expect(bench.state.vms["a"]?.saved).not.toHaveProperty("onlyByTool");
   });
 
+  it("does not fail over, because only its host knows its images", () => {
+    const master = withRunningVm({ onlyByTool: true });
+    master.fence(2);
+    master.advance([1, 3], 4 * TOKEN_US);
+    expect(master.codes).not.toContain("VM_PLACED");
+    expect(master.blockedFor()).toBe("VM_WAITS_FOR_TOOL");
+  });
+
   it("is stopped by the next incarnation, and not booted by an order that was under way", () => {
     const before = { ...recordAt({ term: 0, number: 0 }), ...waiting };
     const bench = new HostBench([before]);
