@@ -14,8 +14,8 @@ import { startHosts } from "./stock-cluster.ts";
 const LIMIT = { timeoutMs: 300_000 };
 const POLL = { timeout: 120_000, interval: 1000 };
 const UP = `quorate up 172.31.223.46 172.31.223.47 172.31.223.48 --token 5000 --package ~/quorate.deb --yes
-quorate config show | sed 's,^machines {,&\\nrelocate_after: 0\\nshared_mount {\\npath: ${SHARED_DIRECTORY}\\n},' > shared.conf
-quorate config apply shared.conf`;
+quorate config show | sed 's,^machines {,&\\nrelocate_after: 0\\nshared_mount {\\npath: ${SHARED_DIRECTORY}\\n},' > ~/shared.conf
+quorate config apply ~/shared.conf`;
 /** The node is frozen once the revert has passed the start guard, so it never learns of the new overlay. */
 const UNREPORTED_REVERT = `pid() { cat /run/libvirt/qemu/layers.pid; }; old=$(pid)
 virsh snapshot-revert layers one &
@@ -27,7 +27,7 @@ describe.runIf(process.arch === "x64")("external snapshots in a shared_mount, on
   let second: DebianHost;
   const cutPower = async () => {
     await first.cutPower();
-    await second.run(`until quorate node confirm-off ${first.id} --yes; do sleep 1; done`, LIMIT);
+    await second.run(`until quorate node confirm-off ${first.name} --yes; do sleep 1; done`, LIMIT);
   };
 
   beforeAll(async () => {
@@ -36,7 +36,7 @@ describe.runIf(process.arch === "x64")("external snapshots in a shared_mount, on
     await hosts.follow("install", [first]);
     await first.run(UP, LIMIT);
     await first.run(defineLayers(SHARED_DIRECTORY, await installHaltingFirmware(hosts)), LIMIT);
-    await first.run(`quorate vm policy layers --prefer ${first.id},${second.id}`);
+    await first.run(`quorate vm policy layers --prefer ${first.name},${second.name}`);
   }, 2 * LIMIT.timeoutMs);
   afterAll(() => hosts?.stop());
   beforeEach(({ onTestFailed }) =>
