@@ -107,6 +107,8 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     // In one session the next command follows at once, often before Quorate has seen the process.
     const again = "destroy vm1; start vm1; ";
     expect(await said(2, `virsh '${again.repeat(3)}'`)).not.toContain("error");
+    const saved = "destroy vm1; start vm1; managedsave vm1; start vm1; domstate vm1 --reason";
+    expect(await said(2, `virsh '${saved}'`)).toContain("running (restored)");
     const before = await bootName();
     await on(2, 'kill "$(cat /run/libvirt/qemu/vm1.pid)"');
     await expect.poll(bootName, POLL).not.toBe(before);

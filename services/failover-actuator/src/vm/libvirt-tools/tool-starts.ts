@@ -142,7 +142,7 @@ export class ToolStarts {
     }
   }
 
-  /** Returns null if the tool's start has failed. A script may also destroy the VM before its process was seen. */
+  /** Returns null if the tool's start has failed. A script may also end the VM before its process was seen. */
   async #awaitTool({ name: vm, uuid }: VmDefinition, prepared: string): Promise<Starter | null> {
     const { hypervisor, persistent, presence } = this.#deps;
     hypervisor.forgetEnd(vm);
@@ -153,7 +153,8 @@ export class ToolStarts {
       if (result === "shut-down")
         presence.noteMerge(vm, prepared, (await hypervisor.persistentXml([uuid])).get(uuid) ?? prepared);
       if (result !== "gone") return result === "started" ? "tool" : "tool-ended";
-      return (await poll(() => hypervisor.endOf(vm), EVENT_WAIT)) === "destroyed" ? "tool-ended" : null;
+      const end = await poll(() => hypervisor.endOf(vm), EVENT_WAIT);
+      return end === "destroyed" || end === "saved" || end === "reverted" ? "tool-ended" : null;
     };
     const nextStart = new Promise<Starter>((resolve) => {
       this.#allowed.set(vm, () => resolve("tool-ended"));
