@@ -45,7 +45,9 @@ describe("a tool's start of a VM that counts as running", () => {
     bench.copies = [];
     bench.input({ kind: "tool-start", vm: "a" });
     bench.run(TOKEN_US);
-    expect(bench.done).toContainEqual({ kind: "destroy-copy", vm: "a", isGone: true });
+    expect(bench.done).toContainEqual(
+      expect.objectContaining({ kind: "destroy-copy", vm: "a", isGone: true }),
+    );
     expect(bench.kinds()).not.toContain("start-copy");
     const released = { wanted: "running", firstNode: bench.state.config.node, released: { to: null } };
     expect(bench.reports.at(-1)).toMatchObject({ failures: [], records: [released] });

@@ -26,6 +26,7 @@ export { createRealLockFile } from "./lock-file/real-lock-file.ts";
 // VMs: libvirt, and the gates for their network and storage traffic.
 export type { Hypervisor, KnownDomain, VmDefinition, DiskImage, VmDisk } from "./hypervisor/hypervisor.ts";
 export type { StorageEndpoint, StorageNetwork } from "./storage/endpoints.ts";
+export { uuidOf } from "./hypervisor/domain-xml.ts";
 export { createRealHypervisor } from "./hypervisor/real-hypervisor.ts";
 export type { GatedVm, VmGate, VmGateInspection } from "./vm-gate/vm-gate.ts";
 export { checkVms } from "./vm-gate/vm-ruleset.ts";

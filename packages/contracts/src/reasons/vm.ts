@@ -62,8 +62,23 @@ export const VM_DECISIONS = {
   },
   VM_FOREIGN: {
     weight: "notable",
-    rule: "A VM that Quorate did not start is left alone, unless it is known to belong to another node.",
+    rule: "A VM that Quorate did not start is left alone, unless it has the name and UUID of a managed VM that the master wants elsewhere or started anew.",
     otherwise: "`quorate vm define` would have let Quorate manage it.",
+  },
+  VM_DESTROYED: {
+    weight: "notable",
+    rule: "Quorate destroys only an instance of a managed VM, which it knows by name and UUID, and only behind closed gates.",
+    otherwise: "A domain with another UUID would have been left alone.",
+  },
+  VM_CLEANED_UP: {
+    weight: "detail",
+    rule: "When an instance has ended or migrated away, its host makes sure that the process is gone, and removes its own copies of the boot files.",
+    otherwise: "A process that was left could have kept the VM's disks open.",
+  },
+  VM_PAUSED_UNCONFIRMED: {
+    weight: "detail",
+    rule: "A VM whose gates are closed is paused, so that its guest sees no disk errors. It is resumed once a master confirms it.",
+    otherwise: "With a lease and a master's confirmation, it would have kept running.",
   },
   VM_CHANGED: {
     weight: "important",

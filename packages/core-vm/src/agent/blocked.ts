@@ -2,9 +2,11 @@
  * Steps that hang behind a closed gate. Some storage clients retry their requests until the gate opens again, and a start,
  * a pause, a resume or a live migration waits for those. A guest cannot shut down without its disk either.
  */
-import { orderStep, waitsUntil } from "@quorate/core-step";
+import type { Reason } from "@quorate/contracts";
+import { waitsUntil } from "@quorate/core-step";
 import { instanceKey, type VmStep } from "./operations.ts";
 import { factsFor, type VmContext, type VmFacts, type VmHostState } from "./state.ts";
+import { orderInterruption } from "./interrupt.ts";
 
 /** A start and a shutdown are left to their timeouts: one may be installing firmware files, the other may still succeed. */
 const KILLABLE: readonly VmStep["kind"][] = ["pause-copy", "migrate-copy", "receive-copy"];
@@ -28,14 +30,15 @@ export function killKey(vm: string): string {
 }
 
 /** Destroys an instance whose gate will never open again, because only that ends its blocked step. */
-export function killIfBlocked(context: VmContext, facts: VmFacts): void {
+export function killIfBlocked(context: VmContext, facts: VmFacts, reason: Reason): void {
   const { vm } = facts;
   const operation = context.state.operations[instanceKey(vm)];
   if (operation === undefined || !KILLABLE.includes(operation.step.kind)) return;
   // The kill is repeated, because the step may not have reached its storage yet when the last one ran.
   if (operation.overtaken && waitsUntil(context, (facts.killedAtUs ?? 0) + context.state.config.tokenUs))
     return;
-  if (isBlockedByGate(context, facts)) orderStep(context, killKey(vm), { kind: "destroy-copy", vm });
+  if (isBlockedByGate(context, facts))
+    orderInterruption(context, killKey(vm), { kind: "destroy-copy", vm, reason });
 }
 
 /** Notes that the kill has completed. The instance's state still follows from the outcome of the blocked step. */

@@ -25,6 +25,7 @@ import {
 import { wantsEndless } from "./protection.ts";
 import { forgetJoins } from "./storage-fence.ts";
 import { samePlacement } from "../placement.ts";
+import { mayRunUnplaced } from "./unmanaged.ts";
 
 /** Applies expired leases and gates before anything else, so that a host that was frozen does not act on them. */
 export function noteLapses(context: VmContext): void {
@@ -43,6 +44,8 @@ export function noteLapses(context: VmContext): void {
       if (!isUnprotected(facts)) context.recordReason("VM_LEASE_LAPSED", `${vm}: ${why}.`, { vm });
     }
     if (facts.instance !== null && !facts.destroyed) facts.hasLeftovers = true;
+    // This also keeps its gate closed.
+    if (mayRunUnplaced(state, vm)) facts.hasLeftovers = true;
     if (facts.instance === null) facts.outInTerm = null;
     else if (!facts.wasOut) facts.outInTerm = state.grant?.outInTerm ?? null;
     if (state.grant?.out === true && facts.instance !== null) facts.wasOut = true;

@@ -13,7 +13,8 @@ import {
 import { killKey } from "./blocked.ts";
 import { instanceKey } from "./operations.ts";
 import { reliesOnWatchdog } from "../placement.ts";
-import { hasFailed, orderStep, waitsUntil } from "@quorate/core-step";
+import { hasFailed, waitsUntil } from "@quorate/core-step";
+import { orderInterruption } from "./interrupt.ts";
 
 /** The process that stops this host repeats its request. If it has not done so for this long, the stop is abandoned. */
 const STOP_REQUEST_TTL_US = 10_000_000;
@@ -85,10 +86,10 @@ export function enforceDeadline(context: VmContext, { vm }: VmFacts): void {
     return;
   const isLate = operation.startedAtUs + operation.step.graceUs > leaving.endUs - AFTER_GUEST_US / 2;
   if (!isLate || waitsUntil(context, leaving.endUs - AFTER_GUEST_US)) return;
-  if (!orderStep(context, killKey(vm), { kind: "destroy-copy", vm })) return;
   const seconds = Math.round((context.nowUs - operation.startedAtUs) / 1_000_000);
   const message = `${vm} has not shut down within ${seconds} s and is being killed, because its host must be off soon.`;
-  context.recordReason("VM_ENDED_HARD", message, { vm, seconds });
+  const reason = { code: "VM_ENDED_HARD" as const, message, facts: { seconds } };
+  orderInterruption(context, killKey(vm), { kind: "destroy-copy", vm, reason });
 }
 
 /**

@@ -25,19 +25,22 @@ import { enforceDeadline, graceUs, noteReturns, orderWhileLeaving } from "./host
 import { beginMigration, cancelKey, cancelMigration, giveUpStalled, planAnnouncement } from "./migration.ts";
 import { ageMark, noteMark } from "./move-mark.ts";
 import { planProtection } from "./protection.ts";
-import { discardLeftovers, dropUnmanaged, releaseWhatIsOver, resetStorage, retire } from "./retire.ts";
+import { discardLeftovers, releaseWhatIsOver, resetStorage, retire } from "./retire.ts";
 import { vmsThatMayStart, waitsInQueue } from "./start-queue.ts";
 import { instanceKey } from "./operations.ts";
-import { type HeldOrder, isHold, isUnmanaged, needsReset, type VmContext, type VmFacts } from "./state.ts";
+import { type HeldOrder, isHold, isOver, needsReset, type VmContext, type VmFacts } from "./state.ts";
 import { planRebootAction } from "./stay-off.ts";
 import { isJoined, planFence, planJoin } from "./storage-fence.ts";
 import { resume, suspendToRegister, suspendUnconfirmed } from "./suspend.ts";
 import { withdrawToolStart } from "./tool-starts.ts";
 import { guardOf, isGuarded, isWatchdogLost } from "./watchdog.ts";
+import { orderInterruption } from "./interrupt.ts";
+import { isNameTaken, mayRunUnplaced, reviewUnmanaged } from "./unmanaged.ts";
 
 /** Compares each VM's order with its instance, and orders the steps that are missing. */
 export function planInstances(context: VmContext): void {
   const { state } = context;
+  reviewUnmanaged(context);
   // No instance is touched before this incarnation has inspected which ones exist.
   const all = state.instancesSeenAtUs === null ? [] : sortedValues(state.vms);
   const mayStart = vmsThatMayStart(context);
@@ -56,12 +59,11 @@ export function planInstances(context: VmContext): void {
     suspendUnconfirmed(context, facts);
     suspendToRegister(context, facts);
     endUnguarded(context, facts);
-    if (isUnmanaged(state, facts)) dropUnmanaged(context, facts);
-    else if (facts.instance?.state === "ended" || facts.instance?.state === "moved-out")
-      retire(context, facts);
+    if (facts.instance?.state === "ended") retire(context, facts, "it has ended");
+    if (facts.instance?.state === "moved-out") retire(context, facts, "it was migrated away");
     // The target of a live migration has no record, and may have prepared its storage before it has an instance.
-    if (facts.instance === null && facts.wasFoundOpen && discardLeftovers(context, facts))
-      facts.wasFoundOpen = false;
+    const hasNone = facts.instance === null && !mayRunUnplaced(state, facts.vm);
+    if (hasNone && facts.wasFoundOpen && discardLeftovers(context, facts)) facts.wasFoundOpen = false;
     releaseWhatIsOver(context, facts);
     withdrawToolStart(context, facts);
   }
@@ -88,10 +90,12 @@ function planVm(
   // Orders for a released placement are ignored. Any instance that has appeared since was started outside Quorate, and
   // the master decides whether to destroy it once it has been reported.
   if (order.kind !== "destroy" && isOver(facts, order.placement)) return;
-  if (order.kind === "destroy") return retire(context, facts);
+  if (order.kind === "destroy") return retire(context, facts, whyDisowned(order));
+  // Nothing is started beside a domain that may turn out to be a second instance.
+  if (mayRunUnplaced(context.state, facts.vm)) return;
   // An instance that does not belong to this placement is destroyed first.
   if (facts.instance !== null && !samePlacement(facts.instance.placement, order.placement))
-    return retire(context, facts);
+    return retire(context, facts, "it was not started under the VM's current placement");
   if (samePlacement(facts.confirmed, order.placement)) resetActive(context, facts);
   if (order.kind === "run")
     return planRun(context, facts, order, { notBeforeUs: held.notBeforeUs, mayStart });
@@ -120,9 +124,10 @@ function resetActive(context: VmContext, facts: VmFacts): void {
   if (isActive && facts.storage === "dirty") resetStorage(context, facts);
 }
 
-/** A placement allows one start, so a VM is never started again under a released placement. */
-function isOver({ record }: VmFacts, placement: PlacementName): boolean {
-  return record !== null && record.released !== null && samePlacement(record.placement, placement);
+function whyDisowned({ owner }: VmOrder & { kind: "destroy" }): string {
+  return owner === null
+    ? "the master has not placed the VM here"
+    : `the master has given the VM to node ${owner}`;
 }
 
 function planRun(
@@ -146,7 +151,10 @@ function planRun(
     const record = claimOf(facts, order.record, order.placement);
     const guard = guardOf(context, record, record.started?.gated ?? record.gated);
     if (guard === "awaited") return;
-    if (guard === "missing") return refuse(context, facts, record);
+    if (guard === "missing") {
+      refuse(context, facts, record);
+      return noteUnguarded(context, facts, record, record.placement);
+    }
     const { watchdog } = context.state;
     const guarantee = guard === "armed" && watchdog !== null ? { watchdogUs: watchdog.timeoutUs } : {};
     facts.record = { ...guarantee, ...record };
@@ -165,11 +173,15 @@ function planRun(
     )
       resume(context, facts);
     // The migration was aborted, and the memory that has arrived is useless.
-    if (instance.state === "incoming") retire(context, facts);
+    if (instance.state === "incoming") retire(context, facts, "its memory has not arrived completely");
     return;
   }
   if (!isClaimed(facts) || facts.begun === null || facts.begun.started) return;
   if (context.state.leaving !== null) return;
+  if (facts.record !== null && isNameTaken(context.state, facts.vm)) {
+    refuse(context, facts, facts.record);
+    return noteNameTaken(facts, order.placement);
+  }
   const isFenced = planFence(context, facts);
   if (nowUs < notBeforeUs) return wakeAt(context, notBeforeUs);
   if (needsReset(facts)) return resetStorage(context, facts);
@@ -213,13 +225,18 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   return { ...record, ...snapshot, ...guarantee, placement, started, released: null, suspended: false };
 }
 
-/** Fails the placement, because this host cannot honour the VM's watchdog guarantee. */
+/** Ends the placement without a start. */
 function refuse(context: VmContext, facts: VmFacts, record: VmRecord): void {
   const { placement } = record;
   facts.record = record;
   facts.begun = { placement, started: true };
   facts.instance = { state: "ended", placement, sinceUs: context.nowUs };
-  noteUnguarded(context, facts, record, placement);
+}
+
+/** libvirt would refuse the VM too, but only after its UEFI variables had replaced those of that domain. */
+function noteNameTaken(facts: VmFacts, placement: PlacementName): void {
+  const message = "Another domain with its name runs on that host.";
+  facts.failure = { vm: facts.vm, placement, code: "MACHINE_EXISTS", message };
 }
 
 function noteUnguarded(context: VmContext, facts: VmFacts, record: VmRecord, placement: PlacementName): void {
@@ -248,7 +265,7 @@ function endUnguarded(context: VmContext, facts: VmFacts): void {
   noteUnguarded(context, facts, record, record.placement);
   // The placement's one start counts as used, whether or not it had begun.
   facts.begun = { placement: record.placement, started: true };
-  retire(context, facts);
+  retire(context, facts, "this host's watchdog has failed");
 }
 
 function planStop(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "stop" }): void {
@@ -258,18 +275,24 @@ function planStop(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "
   // A hold that is mounting its storage would hang behind a closed gate.
   if (state === "starting") return;
   if (state === "migrating") cancelMigration(context, facts);
-  // A guest that has panicked or hung would not react to a shutdown request, and a hold has none.
-  if (facts.instance?.pausedBy !== undefined || isHold(facts)) return retire(context, facts);
+  if (isHold(facts)) return retire(context, facts, "it only served a hold on the disks, which is over");
+  if (facts.instance?.pausedBy !== undefined)
+    return retire(context, facts, "it is to stop, and a guest that has panicked or hung cannot shut down");
   if (state === "paused") resume(context, facts);
-  if (state === "incoming" || state === "incoming-complete") retire(context, facts);
+  if (state === "incoming" || state === "incoming-complete")
+    retire(context, facts, "it is to stop, and has not run since its live migration");
   if (state !== "running" || waitsForBackup(context, facts, order)) return;
-  const step = { kind: "shutdown-copy" as const, vm, graceUs: graceUs(context) };
-  if (!orderStep(context, instanceKey(facts.vm), step)) return;
-  const seconds = Math.round(step.graceUs / 1_000_000);
+  const seconds = Math.round(graceUs(context) / 1_000_000);
   const sign = facts.backup?.sign ?? null;
   const backup = sign === null ? "" : ` That ends its backup: ${sign}.`;
   const message = `${vm} was asked to shut down, and has ${seconds} s for it.${backup}`;
-  context.recordReason("VM_SHUTTING_DOWN", message, { vm, seconds });
+  const reason = { code: "VM_SHUTTING_DOWN" as const, message, facts: { seconds } };
+  orderInterruption(context, instanceKey(vm), {
+    kind: "shutdown-copy",
+    vm,
+    reason,
+    graceUs: graceUs(context),
+  });
 }
 
 function planIncoming(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "incoming" }): void {
@@ -277,6 +300,10 @@ function planIncoming(context: VmContext, facts: VmFacts, order: VmOrder & { kin
   if (needsReset(facts)) return resetStorage(context, facts);
   if (facts.instance !== null || samePlacement(facts.receiveTried, order.placement)) return;
   const { record, from, placement } = order;
+  if (isNameTaken(context.state, facts.vm)) {
+    facts.receiveTried = placement;
+    return noteNameTaken(facts, placement);
+  }
   const guard = guardOf(context, record, isGated(record));
   if (guard === "awaited") return;
   if (guard === "missing") {

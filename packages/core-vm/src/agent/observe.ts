@@ -1,5 +1,7 @@
 /** Applies an inspection of the instances: which have ended, appeared or been paused, and why. */
 import { type InstanceState, quotedForShell, rulesOf } from "@quorate/contracts";
+import { sortedValues } from "@quorate/core-step";
+import { runsHandedBack } from "../placement.ts";
 import {
   instanceKey,
   type InstanceEnd,
@@ -7,17 +9,11 @@ import {
   type Outcome,
   type VmOperation,
 } from "./operations.ts";
-import {
-  factsFor,
-  isUnmanaged,
-  RELAPSE_RESET_US,
-  setSuspended,
-  type VmContext,
-  type VmFacts,
-} from "./state.ts";
+import { factsFor, RELAPSE_RESET_US, setSuspended, type VmContext, type VmFacts } from "./state.ts";
 import { UNKNOWN_LAG_US } from "./guest-clock.ts";
 import { endEarlierArrivals } from "./arrivals.ts";
 import { staysOff } from "./stay-off.ts";
+import { separateUnmanaged } from "./unmanaged.ts";
 
 /** Caps the delay before a resume at 400 ms, so that the guest runs soon after QEMU has reconnected. */
 const EXPECTED_RELAPSES_MAX = 3;
@@ -57,9 +53,9 @@ export function applyInstancesSeen(
   const { state, nowUs } = context;
   if (state.instancesSeenAtUs === null) endEarlierArrivals(state, copies);
   state.instancesSeenAtUs = nowUs;
-  const seen = new Map(copies.map((instance) => [instance.vm, instance]));
-  for (const vm of new Set([...Object.keys(state.vms), ...seen.keys()].sort())) {
-    const facts = factsFor(context.state, vm);
+  const seen = new Map(separateUnmanaged(context, copies).map((instance) => [instance.vm, instance]));
+  for (const facts of sortedValues(state.vms)) {
+    const { vm } = facts;
     // The outcome of an operation in flight on this instance is more reliable than the inspection.
     if (state.operations[instanceKey(vm)] !== undefined) continue;
     const observed = seen.get(vm);
@@ -86,7 +82,7 @@ const END_TEXTS = {
 export function noteEnd(context: VmContext, facts: VmFacts, how: InstanceEnd): void {
   const { vm, instance } = facts;
   if (instance === null || instance.state === "ended") return;
-  if (isUnmanaged(context.state, facts)) return setInstance(context, vm, "ended");
+  if (instance.placement === null) return setGone(context, facts);
   if (instance.state === "moved-out") return;
   // The target's instance appears only when the source begins to send.
   if (instance.state === "incoming") return;
@@ -105,13 +101,14 @@ export function noteEnd(context: VmContext, facts: VmFacts, how: InstanceEnd): v
   // host.
   const code =
     how === "shut-down" || how === "host-shutdown" || how === "saved" ? "VM_SHUT_DOWN" : "VM_ENDED";
-  if (instance.placement !== null)
-    facts.failure = { vm, placement: instance.placement, code, message: `It ${END_TEXTS[how]}.` };
+  facts.failure = { vm, placement: instance.placement, code, message: `It ${END_TEXTS[how]}.` };
   setGone(context, facts);
 }
 
 function takeSeen(context: VmContext, facts: VmFacts, observed: SeenInstance): void {
-  takeState(context, facts, observed);
+  // A released VM is its administrator's to migrate. It needs its gates until its process has ended.
+  const isSent = runsHandedBack(facts.record) && ["migrating", "moved-out"].includes(observed.state);
+  takeState(context, facts, isSent ? { ...observed, state: "running" } : observed);
   takeGuestFault(context, facts, observed);
   const { instance } = facts;
   if (instance !== null && instance.condition !== observed.condition)
@@ -148,20 +145,19 @@ function takeState(
   const { nowUs } = context;
   const { vm, instance, record } = facts;
   if (instance === null) {
-    const ours = record !== null && record.released === null;
+    if (record === null) return;
     // A pause by an earlier incarnation is not held, so this one resumes it. The same goes for the record of an older
     // version, which lacks `suspended` and treated every pause as its own.
-    const held = ours && isHeld === true && (record.suspended === false || condition !== undefined);
-    facts.instance = { state: seen, placement: ours ? record.placement : null, sinceUs: nowUs, held };
+    const held = isHeld === true && (record.suspended === false || condition !== undefined);
+    facts.instance = { state: seen, placement: record.placement, sinceUs: nowUs, held };
     facts.destroyed = false;
     // The instance's history before this incarnation is unknown. Finding its gate still open clears this flag.
     facts.wasOut = true;
-    if (ours && seen === "paused" && !held) facts.clockLagUs = UNKNOWN_LAG_US;
-    if (!ours) context.recordReason("VM_FOREIGN", `${vm} runs here, but Quorate did not start it.`, { vm });
+    if (seen === "paused" && !held) facts.clockLagUs = UNKNOWN_LAG_US;
     return;
   }
   // An instance that ended and has reappeared was started outside Quorate.
-  if (instance.state === "ended" && !isUnmanaged(context.state, facts)) {
+  if (instance.state === "ended") {
     if (seen === "running" || seen === "paused") facts.destroyed = false;
     if (instance.isGone === true) setInstance(context, vm, "ended");
     return;
@@ -184,7 +180,7 @@ function takeState(
  */
 function noteReplaced(context: VmContext, facts: VmFacts): void {
   const { vm, instance } = facts;
-  if (instance?.placement == null || isUnmanaged(context.state, facts)) return;
+  if (instance?.placement == null) return;
   const what = "was ended outside Quorate, and libvirt began to start it anew, as for virsh snapshot-revert";
   context.recordReason("VM_ENDED", `${vm} ${what}. It boots from its disk instead.`, { vm, how: "replaced" });
   facts.failure = { vm, placement: instance.placement, code: "VM_ENDED", message: `It ${what}.` };

@@ -5,6 +5,7 @@ import type {
   NodeId,
   PlacementName,
   Probe,
+  Reason,
   StorageFence,
   ViewName,
   VmId,
@@ -62,12 +63,12 @@ export type VmStep =
   /** Writes all records of this host, atomically and durably. */
   | ({ kind: "save-records" } & VmInventory)
   | { kind: "start-copy"; vm: VmId; record: VmRecord }
-  | { kind: "pause-copy"; vm: VmId }
+  | { kind: "pause-copy"; vm: VmId; reason: Reason }
   | { kind: "resume-copy"; vm: VmId }
   /** Also succeeds if there is no instance. With `isGone` only its files are left, and libvirt need not be asked. */
-  | { kind: "destroy-copy"; vm: VmId; isGone?: true }
+  | { kind: "destroy-copy"; vm: VmId; reason: Reason; isGone?: true }
   /** Asks the guest to shut down, and destroys it after the grace period. It completes when the instance has ended. */
-  | { kind: "shutdown-copy"; vm: VmId; graceUs: number }
+  | { kind: "shutdown-copy"; vm: VmId; reason: Reason; graceUs: number }
   /** Completes when a paused target is waiting for the migration. */
   | { kind: "receive-copy"; vm: VmId; record: VmRecord; from: NodeId }
   /** On success the source has stopped for good and the target is complete. On failure the source keeps running. */
@@ -133,6 +134,12 @@ export type InstanceEnd =
 export interface SeenInstance {
   vm: VmId;
   state: "running" | "paused" | "incoming" | "incoming-complete" | "migrating" | "moved-out";
+  /**
+   * Set unless the domain is proven to be the managed VM of its name.
+   * - `other`: the cluster has a VM of that name, and this is not it.
+   * - `unknown`: this host knows no such VM, or not its UUID.
+   */
+  identity?: "other" | "unknown";
   /** The VM was paused deliberately and, as far as the shell knows, not by Quorate. */
   held?: true;
   /** The guest has panicked, or its watchdog has paused it. */

@@ -9,7 +9,6 @@ import { instanceKey } from "./operations.ts";
 import {
   isGateClosed,
   isToBegin,
-  isUnmanaged,
   isUnprotected,
   INSPECT_KEY,
   RELAPSE_RESET_US,
@@ -22,8 +21,9 @@ import { healthReport } from "./guest-health.ts";
 import { staysBehind } from "./host-stop.ts";
 import { isUnguarded } from "./watchdog.ts";
 import { isGated, samePlacement } from "../placement.ts";
-import { repeatUs, hasFailed, sortedValues, waitsUntil, wakeAt } from "@quorate/core-step";
+import { repeatUs, hasFailed, isEmpty, sortedValues, waitsUntil, wakeAt } from "@quorate/core-step";
 import { migrationReport } from "./migration.ts";
+import { hasDisputedDomain, mayRunUnplaced, unmanagedReports } from "./unmanaged.ts";
 
 const SILENT_AFTER_US = 3_000_000;
 
@@ -49,12 +49,13 @@ export function planReport(context: VmContext): void {
 function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
   const { state } = context;
   const all = sortedValues(state.vms);
+  const instances = all.map((facts) => instanceReportOf(context, facts)).filter((each) => each !== null);
   return {
     node: state.config.node,
     incarnation: state.incarnation,
     adopted: state.adopted,
     view: state.adoptedView,
-    copies: all.map((facts) => instanceReportOf(context, facts)).filter((instance) => instance !== null),
+    copies: [...instances, ...unmanagedReports(state)].sort((left, right) => (left.vm < right.vm ? -1 : 1)),
     records: all.map(({ saved }) => saved).filter((saved) => saved !== null),
     ...(state.savedMarks.length === 0 ? {} : { marks: [...state.savedMarks] }),
     failures: all.map(({ failure }) => failure).filter((failure) => failure !== null),
@@ -77,6 +78,7 @@ function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | 
   const { state, nowUs } = context;
   const { vm, instance, saved, wasOut, relapses } = facts;
   if (instance === null) {
+    if (mayRunUnplaced(state, vm)) return null;
     // An earlier incarnation may have prepared the storage for a live migration, and that client still reaches the server.
     if (saved === null || saved.released !== null)
       return facts.wasFoundOpen ? { vm, state: "ended", placement: null, confirmed: false, wasOut } : null;
@@ -162,9 +164,9 @@ export function cleanUnderTerm(context: VmContext): number | null {
   const facts = Object.values(state.vms).filter((each) => !isUnprotected(each));
   if (!facts.every((each) => isGateClosed(each, nowUs))) return null;
   if (state.operations["gates"] !== undefined) return null;
-  const present = facts.filter(
-    (each) => hasStep(state, each) || (each.instance !== null && !isUnmanaged(state, each)),
-  );
+  // An unmanaged domain may be a VM whose record was lost, and whose gate is still open.
+  if (hasDisputedDomain(state) || (!state.gatesSeen && !isEmpty(state.unmanagedDomains))) return null;
+  const present = facts.filter((each) => hasStep(state, each) || each.instance !== null);
   if (present.length === 0) return grant.term;
   if (state.adopted.term !== grant.term || compareViews(state.adoptedView, grant.view) < 0) return null;
   return present.every((each) => isRetainedAndPaused(context, each)) ? grant.term : null;

@@ -1,4 +1,5 @@
 /** Removes an instance and its storage connections, and then releases its placement. */
+import type { Reason } from "@quorate/contracts";
 import { clearFailure, hasFailed, orderStep, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
 import { killIfBlocked, killKey } from "./blocked.ts";
@@ -6,6 +7,8 @@ import { cancelMigration } from "./migration.ts";
 import { releasedMark } from "./move-mark.ts";
 import { instanceKey } from "./operations.ts";
 import { isGateClosed, isToBegin, type VmContext, type VmFacts } from "./state.ts";
+import { orderInterruption } from "./interrupt.ts";
+import { isNameTaken } from "./unmanaged.ts";
 
 export function resetStorage(context: VmContext, facts: VmFacts): void {
   // A reset proves nothing while the gate may still pass traffic.
@@ -15,23 +18,10 @@ export function resetStorage(context: VmContext, facts: VmFacts): void {
 }
 
 /**
- * Forgets an unmanaged domain that has ended. Nothing is destroyed or reset, because its administrator may be starting
- * it again.
- */
-export function dropUnmanaged(context: VmContext, facts: VmFacts): void {
-  if (facts.instance?.state !== "ended") return;
-  // It may be a managed VM whose record was lost, and whose gate an earlier incarnation left open.
-  if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
-  if (!isQuiet(context, facts)) return;
-  facts.instance = null;
-  facts.wasOut = false;
-}
-
-/**
  * Removes an instance for good: it closes the gate, destroys the instance and resets its connections. Each stage waits
- * until the previous one is certain.
+ * until the previous one is certain. `why` follows "because" in the log.
  */
-export function retire(context: VmContext, facts: VmFacts): void {
+export function retire(context: VmContext, facts: VmFacts, why: string): void {
   if (facts.instance === null) return;
   if (samePlacement(facts.confirmed, facts.instance.placement)) facts.confirmed = null;
   if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
@@ -41,11 +31,20 @@ export function retire(context: VmContext, facts: VmFacts): void {
     if (facts.storage === "dirty" && context.state.unserved[facts.vm] !== undefined)
       resetStorage(context, facts);
   }
-  if (context.state.operations[instanceKey(facts.vm)] !== undefined) return killIfBlocked(context, facts);
+  if (context.state.operations[instanceKey(facts.vm)] !== undefined)
+    return killIfBlocked(context, facts, reasonToDestroy(facts, why));
   if (context.state.operations[killKey(facts.vm)] !== undefined) return;
   if (!facts.destroyed) {
-    const gone = facts.instance.isGone === true && { isGone: true as const };
-    orderStep(context, instanceKey(facts.vm), { kind: "destroy-copy", vm: facts.vm, ...gone });
+    const gone = (facts.instance.isGone === true || isNameTaken(context.state, facts.vm)) && {
+      isGone: true as const,
+    };
+    const reason = reasonToDestroy(facts, why);
+    orderInterruption(context, instanceKey(facts.vm), {
+      kind: "destroy-copy",
+      vm: facts.vm,
+      reason,
+      ...gone,
+    });
     return;
   }
   if (facts.storage !== "clean" || facts.hasLeftovers) return resetStorage(context, facts);
@@ -58,6 +57,15 @@ export function retire(context: VmContext, facts: VmFacts): void {
     clearFailure(context.state, instanceKey(facts.vm), kind);
   clearFailure(context.state, instanceKey(facts.vm), "migrate-copy");
   clearFailure(context.state, `reboot:${facts.vm}`, "reboot-in-place");
+}
+
+function reasonToDestroy({ vm, instance }: VmFacts, why: string): Reason {
+  return instance?.state === "ended" || instance?.state === "moved-out"
+    ? {
+        code: "VM_CLEANED_UP",
+        message: `What is left of the process of ${vm} is being removed here, because ${why}.`,
+      }
+    : { code: "VM_DESTROYED", message: `The instance of ${vm} here is being destroyed, because ${why}.` };
 }
 
 /**

@@ -28,7 +28,7 @@ import {
 import { samePlacement } from "../placement.ts";
 import type { HealthFacts } from "./guest-facts.ts";
 import type { ProgressHistory } from "./migration-progress.ts";
-import type { GuestFault, VmStep } from "./operations.ts";
+import type { GuestFault, SeenInstance, VmStep } from "./operations.ts";
 
 /** The node lease, as this host's quorum-evaluator reports it. */
 export interface VmGrant {
@@ -81,7 +81,13 @@ export interface HeldOrder {
   notBeforeUs: number;
 }
 
-/** Everything that this host knows about one VM. */
+/** A domain that has no placement here. It is only reported: steps are made from `VmFacts` (ADR 89). */
+export interface UnmanagedDomain extends Readonly<Pick<SeenInstance, "identity" | "condition">> {
+  readonly name: string;
+  readonly state: InstanceState;
+}
+
+/** Everything that this host knows about one managed VM. */
 export interface VmFacts {
   vm: VmId;
   record: VmRecord | null;
@@ -89,6 +95,7 @@ export interface VmFacts {
   saved: VmRecord | null;
   instance: {
     state: InstanceState;
+    /** Null for a second instance, which is being destroyed. */
     placement: PlacementName | null;
     sinceUs: number;
     held?: boolean;
@@ -224,6 +231,7 @@ export interface VmHostState extends StepLedger<VmStep> {
   assignment: VmAssignment | null;
   orders: Record<VmId, HeldOrder>;
   vms: Record<VmId, VmFacts>;
+  unmanagedDomains: Record<string, UnmanagedDomain>;
   /**
    * The marks of all hosts' unprotected VMs, sorted: `marks` as masters sent them, and `savedMarks` as they are on
    * disk.
@@ -259,7 +267,7 @@ export interface VmHostState extends StepLedger<VmStep> {
   /** Whether this incarnation has checked for a watchdog that an earlier one left armed. */
   watchdogChecked: boolean;
   /** The armed watchdog that this incarnation holds. */
-  watchdog: { timeoutUs: number; fedAtUs: number } | null;
+  watchdog: { timeoutUs: number; fedAtUs: number; isAdopted: boolean } | null;
   /** The watchdog is armed and not being fed. The flag ensures that this is recorded only once. */
   starving: boolean;
   sequence: number;
@@ -297,6 +305,7 @@ export function createVmHostState(
     assignment: null,
     orders: {},
     vms: {},
+    unmanagedDomains: {},
     marks,
     savedMarks: marks,
     savedArrivals: arrivals,
@@ -371,6 +380,7 @@ export function cloneHostState(state: VmHostState): VmHostState {
     operations: copyEach(state.operations),
     failedSteps: { ...state.failedSteps },
     vms: copyEach(state.vms),
+    unmanagedDomains: { ...state.unmanagedDomains },
     orders: { ...state.orders },
     watchdog: state.watchdog === null ? null : { ...state.watchdog },
   };
@@ -408,10 +418,9 @@ export function isToBegin({ begun }: VmFacts, placement: PlacementName): boolean
   return begun !== null && !begun.started && samePlacement(begun.placement, placement);
 }
 
-/** Whether this is a domain that Quorate did not start, that no order names, and that has no record in force here. */
-export function isUnmanaged({ orders }: VmHostState, { vm, record, instance }: VmFacts): boolean {
-  const isWanted = record !== null && (record.released === null || record.wanted === "running");
-  return !isWanted && instance?.placement === null && orders[vm] === undefined;
+/** A placement allows one start, so a VM is never started again under a released placement. */
+export function isOver({ record }: VmFacts, placement: PlacementName): boolean {
+  return record !== null && record.released !== null && samePlacement(record.placement, placement);
 }
 
 /** Whether a domain of this name would be the instance of a placement. */

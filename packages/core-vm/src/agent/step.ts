@@ -42,6 +42,7 @@ import { planWatchdog } from "./watchdog.ts";
 import { FIRST_PLACEMENT, isGivenUp, shorterGuarantee, samePlacement } from "../placement.ts";
 import { type Extension, forgetOldFailures, StepContext, count, wakeAt } from "@quorate/core-step";
 import { retainedIncomingOrders, takeProgress } from "./migration.ts";
+import { adoptDomain, mayRunUnplaced } from "./unmanaged.ts";
 
 /**
  * A new record, or new settings for an existing one. It comes from an operator's command or from a VM found on its
@@ -254,6 +255,9 @@ function takeAssignment(context: VmContext, assignment: VmAssignment): void {
       const same = known?.order.kind === "run" && samePlacement(known.order.placement, order.placement);
       if (same) notBeforeUs = Math.min(notBeforeUs, known.notBeforeUs);
     }
+    // The VM may have been unknown here at the last inspection.
+    if (known === undefined && state.unmanagedDomains[order.vm]?.identity === "unknown")
+      state.instancesStale = true;
     orders[order.vm] = { order, notBeforeUs };
     const facts = factsFor(state, order.vm);
     if (order.kind === "destroy") {
@@ -303,10 +307,7 @@ function define(context: VmContext, { record: requested, after = null, running }
     facts.record = { ...requested, ...started, placement, revision: 1, released: null };
     // The instance was running before it had a placement. It belongs to the first one, which no master can have given
     // away.
-    if (facts.instance !== null && facts.instance.placement === null) {
-      facts.instance = { ...facts.instance, placement };
-      facts.wasOut = state.grant?.out === true;
-    }
+    if (adoptDomain(context, requested.vm, placement)) facts.wasOut = state.grant?.out === true;
     return;
   }
   facts.record = { ...record, ...requested, revision: record.revision + 1 };
@@ -358,7 +359,7 @@ function withdraw({ state }: VmContext, vm: VmId, definition: string): void {
  * or will run, under its placement or an older one.
  */
 function maySucceed({ state }: VmContext, { vm, record, instance }: VmFacts, after: VmRecord): boolean {
-  if (!isGivenUp(after) || instance !== null) return false;
+  if (!isGivenUp(after) || instance !== null || mayRunUnplaced(state, vm)) return false;
   const order = state.orders[vm]?.order;
   if (order !== undefined && order.kind !== "destroy") return false;
   return record === null || (record.released !== null && compareRecords(after, record) > 0);

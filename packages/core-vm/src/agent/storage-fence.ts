@@ -15,6 +15,7 @@ import {
 import { instanceKey, type VmOperation, type VmOutcome } from "./operations.ts";
 import { leaseVerdict, type VmContext, type VmFacts, type VmHostState } from "./state.ts";
 import { samePlacement, usesFencingStorage } from "../placement.ts";
+import { hasDisputedDomain } from "./unmanaged.ts";
 
 export const JOIN_KEY = "join";
 /** The interval at which registrations are compared and repaired, for example on a path that has returned. */
@@ -73,6 +74,7 @@ export function planJoin(context: VmContext): void {
   if (!isNeeded && !isDue) return;
   const all = sortedValues(state.vms);
   if (all.some((facts) => isInDoubt(state, facts))) return;
+  if (hasDisputedDomain(state)) return;
   const users = all.flatMap((facts) => {
     const record = fencedRecord(state, facts);
     if (record === null) return [];

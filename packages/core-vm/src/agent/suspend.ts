@@ -1,4 +1,5 @@
 /** Pauses a VM that must not run at present, and resumes it when it may. */
+import type { Reason } from "@quorate/contracts";
 import { backOffUs, hasFailed, orderStep, wakeAt } from "@quorate/core-step";
 import { FIRST_PLACEMENT, samePlacement } from "../placement.ts";
 import { isClaimed } from "./gates.ts";
@@ -8,6 +9,7 @@ import { instanceKey } from "./operations.ts";
 import { isGateClosed, leaseVerdict, setSuspended, type VmContext, type VmFacts } from "./state.ts";
 import { blocksRegistration, isJoined } from "./storage-fence.ts";
 import { isGuarded } from "./watchdog.ts";
+import { orderInterruption } from "./interrupt.ts";
 
 const RESUME_FIRST_US = 200_000;
 const RESUME_MOST_US = 10_000_000;
@@ -46,18 +48,24 @@ export function suspendUnconfirmed(context: VmContext, facts: VmFacts): void {
   if (record === null || !samePlacement(instance.placement, record.placement)) return;
   if (isJustTaken(context, facts)) return;
   if (instance.state === "migrating") cancelMigration(context, facts);
-  if (instance.state === "running") suspend(context, facts);
+  if (instance.state === "running") {
+    const why =
+      leaseVerdict(state, nowUs) === "yes"
+        ? "no master has confirmed that it belongs here"
+        : "this host has no lease";
+    suspend(context, facts, {
+      code: "VM_PAUSED_UNCONFIRMED",
+      message: `${facts.vm} is being paused, because ${why}.`,
+    });
+  }
   if (instance.state === "paused" && facts.storage === "dirty") resetStorage(context, facts);
 }
 
 export function suspendToRegister(context: VmContext, facts: VmFacts): void {
   if (!blocksRegistration(context.state, facts)) return;
   const { vm } = facts;
-  if (facts.record?.suspended !== true) {
-    const message = `${vm} is being paused for a moment, so that this host can register with its storage again.`;
-    context.recordReason("VM_PAUSED_TO_JOIN", message, { vm });
-  }
-  suspend(context, facts);
+  const message = `${vm} is being paused for a moment, so that this host can register with its storage again.`;
+  suspend(context, facts, { code: "VM_PAUSED_TO_JOIN", message });
 }
 
 /**
@@ -75,8 +83,9 @@ function isJustTaken({ state, nowUs }: VmContext, { vm, record, wasOut }: VmFact
  * Stores `suspended` before pausing, or the next incarnation would take the pause for a foreign one and never resume
  * the VM. If the write fails, the VM is paused anyway.
  */
-function suspend(context: VmContext, facts: VmFacts): void {
+function suspend(context: VmContext, facts: VmFacts, reason: Reason): void {
   setSuspended(facts, true);
   const isStored = facts.saved?.suspended === true || hasFailed(context.state, "records", "save-records");
-  if (isStored) orderStep(context, instanceKey(facts.vm), { kind: "pause-copy", vm: facts.vm });
+  if (isStored)
+    orderInterruption(context, instanceKey(facts.vm), { kind: "pause-copy", vm: facts.vm, reason });
 }

@@ -7,6 +7,7 @@ import { samePlacement } from "../placement.ts";
 import { noteEnd, setGone } from "./observe.ts";
 import { type InstanceEnd, instanceKey } from "./operations.ts";
 import { isHold, leaseVerdict, type VmContext, type VmFacts, type VmHostState } from "./state.ts";
+import { mayRunUnplaced } from "./unmanaged.ts";
 
 /** How long a tool's start waits for its placement. libvirt lists no domain meanwhile. */
 export const TOOL_START_WAIT_US = 8_000_000;
@@ -20,6 +21,8 @@ export function objectionToToolStart(state: VmHostState, vm: VmId, nowUs: number
   if (leaseVerdict(state, nowUs) !== "yes") return "this host has no quorum";
   if (state.leaving !== null) return "this host is being stopped";
   if (state.instancesSeenAtUs === null) return "Quorate is still starting on this host";
+  if (mayRunUnplaced(state, vm) && state.unmanagedDomains[vm]?.state !== "ended")
+    return "it was started outside Quorate, and its end has not been noticed yet";
   if (instance === null || instance.state === "ended" || instance.state === "starting") return null;
   const isAtRest =
     (instance.state === "running" || instance.state === "paused") &&
@@ -78,6 +81,7 @@ export function takeToolWait(context: VmContext, vm: VmId, how: InstanceEnd): vo
   const { state, nowUs } = context;
   const facts = state.vms[vm];
   state.toolStartUntilUs = nowUs + TOOL_START_WAIT_US;
+  if (mayRunUnplaced(state, vm)) state.unmanagedDomains[vm] = { name: vm, state: "ended" };
   if (facts !== undefined && !isHold(facts) && state.operations[instanceKey(vm)] === undefined)
     noteEnd(context, facts, how);
 }

@@ -1,7 +1,8 @@
 import type { VmRecord } from "@quorate/contracts";
 import { leaseVerdict, type VmFacts, type VmContext, WATCHDOG_KEY } from "./state.ts";
 import { isGated, reliesOnWatchdog, shorterGuarantee, samePlacement } from "../placement.ts";
-import { hasFailed, orderStep, sortedValues, failureOf, wakeAt } from "@quorate/core-step";
+import { hasFailed, orderStep, sortedKeys, sortedValues, failureOf, wakeAt } from "@quorate/core-step";
+import { mayRunUnplaced } from "./unmanaged.ts";
 
 /**
  * The watchdog fences VMs that are not gated. It is fed only while the node lease is valid, so it resets the host after
@@ -88,6 +89,14 @@ function isAtRisk({ state }: VmContext, { record, saved, instance }: VmFacts): b
   return [record, saved].some((each) => each !== null && each.released === null && reliesOnWatchdog(each));
 }
 
+/** Any unmanaged domain may be a VM whose record was lost, but can rely only on a watchdog that an earlier incarnation armed. */
+function unmanagedAtRisk({ state }: VmContext): string[] {
+  if (state.watchdogChecked && state.watchdog?.isAdopted !== true) return [];
+  return sortedKeys(state.unmanagedDomains).filter(
+    (name) => mayRunUnplaced(state, name) && state.vms[name]?.record == null,
+  );
+}
+
 /** Returns the watchdog timeouts needed by VMs that are ordered to this host and not yet claimed. */
 function awaitedTimeouts({ state }: VmContext): number[] {
   const { config, orders, vms } = state;
@@ -110,10 +119,11 @@ export function planWatchdog(context: VmContext): void {
   const { state, nowUs } = context;
   const awaited = awaitedTimeouts(context);
   const atRisk = sortedValues(state.vms).filter((each) => isAtRisk(context, each));
-  const isIdle = atRisk.length === 0 && state.instancesSeenAtUs !== null;
+  const names = [...atRisk.map(({ vm }) => vm), ...unmanagedAtRisk(context)];
+  const isIdle = names.length === 0 && state.instancesSeenAtUs !== null;
   // When no VM relies on the watchdog, it may be fed without a lease.
   const mayFeed = isIdle || leaseVerdict(state, nowUs) === "yes";
-  noteStarving(context, atRisk);
+  noteStarving(context, atRisk, names);
   if (!mayFeed) return;
   const { watchdog } = state;
   if (!state.watchdogChecked) {
@@ -141,13 +151,13 @@ export function forgetWatchdogFailures({ state }: VmContext): void {
 }
 
 /** Records the coming reset in advance, because nothing can be recorded afterwards. */
-function noteStarving(context: VmContext, atRisk: readonly VmFacts[]): void {
+function noteStarving(context: VmContext, atRisk: readonly VmFacts[], names: readonly string[]): void {
   const { state, nowUs } = context;
   const { watchdog } = state;
   const verdict = leaseVerdict(state, nowUs);
   // A new incarnation infers from the guarantees in the records what the previous one armed.
   const armed = watchdog?.timeoutUs ?? (state.watchdogChecked ? undefined : atRisk[0]?.record?.watchdogUs);
-  const starves = verdict === "no" && atRisk.length > 0 && armed !== undefined;
+  const starves = verdict === "no" && names.length > 0 && armed !== undefined;
   if (starves === state.starving || (!starves && verdict === "pending")) return;
   state.starving = starves;
   if (!starves) {
@@ -155,7 +165,7 @@ function noteStarving(context: VmContext, atRisk: readonly VmFacts[]): void {
     context.recordReason("WATCHDOG_FED", `The watchdog will not reset this host: ${why}.`, {});
     return;
   }
-  const vms = atRisk.map(({ vm }) => vm).join(", ");
+  const vms = names.join(", ");
   const seconds = Math.round(armed / 1_000_000);
   const message = `This host has no quorum, so its watchdog resets it within ${seconds} s unless the quorum returns. Quorate has no other way to fence these VMs: ${vms}.`;
   context.recordReason("WATCHDOG_STARVES", message, { vms: vms.replaceAll(",", "") });

@@ -152,6 +152,7 @@ export class DomainsLoop {
 function basisOf(sources: DomainSources): unknown[] {
   const { host, table, records, recordsRevision, identities, unmanaged } = sources;
   let instances = unmanaged.join("\n");
+  for (const { name, state } of Object.values(host.unmanagedDomains)) instances += `\n${name} ${state}`;
   for (const { vm, instance } of Object.values(host.vms)) {
     if (isInTransit(sources, vm)) instances += `\n${vm}`;
     if (instance !== null) instances += `\n${vm} ${instance.state} ${sources.gatingOf(vm)}`;

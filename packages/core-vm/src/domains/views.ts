@@ -5,10 +5,11 @@ import type { DesiredVms, StoredRecord } from "../cluster/cluster-vms.ts";
 import { definitionSerial, desiredOf } from "../desired.ts";
 import { nameOf } from "../placement.ts";
 import type { BaselineFacts, DomainGoal, DomainView, StoredDefinition } from "./state.ts";
+import { domainStateOf } from "../agent/unmanaged.ts";
 
 /** Each list and map stays the same object until it changes, except `baselines` and `busy`. */
 export interface ViewSources {
-  readonly host: Pick<VmHostState, "config" | "vms">;
+  readonly host: Pick<VmHostState, "config" | "vms" | "unmanagedDomains">;
   readonly records: readonly StoredRecord[];
   readonly desired: DesiredVms;
   catalogOf(uuid: string): string | null;
@@ -92,15 +93,15 @@ function goalOf(sources: ViewSources, newest: StoredRecord, uuid: string): Domai
   if (config.followsTools !== true) return { kind: "absent", stored, why: "libvirt_tools is not follow" };
   if (isHeld(newest.record)) return { kind: "absent", stored, why: "its disks are held by quorate vm hold" };
   if (!belongsTo(config.node, newest)) return { kind: "absent", stored, why: "another host has it" };
-  const { state, placement = null } = vms[vm]?.instance ?? {};
+  const [state, placement] = [domainStateOf(sources.host, vm), vms[vm]?.instance?.placement ?? null];
   const process = state === "running" || state === "paused" || state === "migrating" ? state : "none";
   return { kind: "persistent", stored, process, placement: placement && nameOf(placement) };
 }
 
 export function isInTransit(sources: ViewSources, vm: string): boolean {
   if (sources.isBusy(vm)) return true;
-  const { instance, movedTo = null, record } = sources.host.vms[vm] ?? {};
+  const { movedTo = null, record } = sources.host.vms[vm] ?? {};
   if (record?.started?.hold !== undefined) return false;
-  const state = instance?.state;
+  const state = domainStateOf(sources.host, vm);
   return movedTo !== null || state === "starting" || state === "incoming" || state === "incoming-complete";
 }

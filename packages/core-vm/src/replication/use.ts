@@ -2,6 +2,7 @@
 import { type Replication, replicationOfStorage, type VmId } from "@quorate/contracts";
 import { diskUseOf } from "../agent/disk-use.ts";
 import type { VmFacts, VmHostState } from "../agent/state.ts";
+import { mayRunUnplaced } from "../agent/unmanaged.ts";
 import { copyOn } from "./records.ts";
 import type { DiskUse, ReplicationState } from "./state.ts";
 
@@ -51,6 +52,8 @@ export function useOfCopy(
   const present = vmsWithInstance(host);
   const facts = present.find(({ vm }) => sources.numberOf(vm) === vmNumber);
   if (facts === undefined) {
+    const isUser = (name: string) => mayRunUnplaced(host, name) && sources.numberOf(name) === vmNumber;
+    if (Object.keys(host.unmanagedDomains).some(isUser)) return "direct";
     const isUnknown = present.some(
       ({ vm, instance }) => instance?.placement != null && sources.numberOf(vm) === undefined,
     );

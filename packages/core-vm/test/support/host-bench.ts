@@ -1,5 +1,4 @@
 import type {
-  InstanceCondition,
   PlacementName,
   ReceivedReason,
   VmOrder,
@@ -10,6 +9,7 @@ import type {
 import {
   type InstanceEnd,
   createVmHostState,
+  type SeenInstance,
   stepVmHost,
   type VmHostInput,
   type VmHostState,
@@ -34,13 +34,7 @@ export class HostBench {
   recorded: ReceivedReason[] = [];
   clean: number | null = null;
   /** What the fake hypervisor and kernel report when they are inspected. */
-  copies: {
-    vm: string;
-    state: "running" | "paused" | "incoming" | "incoming-complete" | "migrating" | "moved-out";
-    held?: true;
-    pausedBy?: "panic" | "watchdog";
-    condition?: InstanceCondition;
-  }[] = [];
+  copies: SeenInstance[] = [];
   ends: Record<string, InstanceEnd> = {};
   open: { vm: string; network: boolean; storage: boolean; remainingUs: number }[] = [];
   /** The timeout of the watchdog that an earlier incarnation left armed. */
@@ -176,7 +170,7 @@ export class HostBench {
         this.copies = [...this.#others(step.vm), { vm: step.vm, state: "paused", held: true }];
         return { kind: "done" };
       case "destroy-copy":
-        this.copies = this.#others(step.vm);
+        if (step.isGone !== true) this.copies = this.#others(step.vm);
         return { kind: "done" };
       default:
         return { kind: "done" };

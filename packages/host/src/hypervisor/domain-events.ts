@@ -3,6 +3,7 @@ import { createInterface } from "node:readline";
 import type { HostContext } from "../tools/host-context.ts";
 import { GuestEventLog } from "./guest-event-log.ts";
 import { toolCommand, toolEnvironment } from "../tools/run-tool.ts";
+import { connectArguments, type VirshOptions } from "./virsh.ts";
 
 const RESTART_FIRST_MS = 500;
 const RESTART_MAX_MS = 10_000;
@@ -19,7 +20,7 @@ const END_WITHIN_MS = 1000;
  */
 export class DomainEvents {
   readonly #context: HostContext;
-  readonly #uri: string;
+  readonly #options: VirshOptions;
   readonly #listeners = new Set<() => void>();
   readonly log = new GuestEventLog();
   #child: ChildProcess | undefined;
@@ -30,9 +31,9 @@ export class DomainEvents {
   #active = new Set<string>();
   #awaitedEnds = Promise.resolve();
 
-  constructor(context: HostContext, uri: string) {
+  constructor(context: HostContext, options: VirshOptions) {
     this.#context = context;
-    this.#uri = uri;
+    this.#options = options;
   }
 
   /** The stream begins with the first listener. */
@@ -83,7 +84,7 @@ export class DomainEvents {
     // stdbuf is needed because virsh buffers output to a pipe, and setpriv because virsh would not notice our exit
     // until the next event. The echoed line shows that virsh is connected, and prompts listeners to poll for the events
     // that they missed before.
-    const virsh = ["virsh", "-c", this.#uri, "echo listening; event --all --loop"];
+    const virsh = ["virsh", ...connectArguments(this.#options), "echo listening; event --all --loop"];
     const [file, rest] = toolCommand(this.#context, [
       "setpriv",
       "--pdeathsig",

@@ -5,6 +5,13 @@ import { virsh } from "./virsh.ts";
 const BATCH_SIZE = 32;
 /** The limit for the XML of one batch. A domain with many disks and snapshots has about 100 KiB. */
 const OUTPUT_LIMIT_BYTES = 33_554_432;
+const ENTITIES: Readonly<Record<string, string>> = {
+  "&amp;": "&",
+  "&apos;": "'",
+  "&quot;": '"',
+  "&lt;": "<",
+  "&gt;": ">",
+};
 
 /**
  * Returns the XML of these domains, as `virsh dumpxml` prints it with `flags`. `handles` are unambiguous names or
@@ -41,7 +48,8 @@ export function domainsIn(text: string): string[] {
 /** Returns the domain's name, or null if this is the XML of an inactive domain. */
 export function nameOfRunning(xml: string): string | null {
   if (!/^<domain [^>]*\bid='/.test(xml)) return null;
-  return /^ {2}<name>(.*)<\/name>$/m.exec(xml)?.[1] ?? null;
+  const name = /^ {2}<name>(.*)<\/name>$/m.exec(xml)?.[1];
+  return name?.replaceAll(/&\w+;/g, (entity) => ENTITIES[entity] ?? entity) ?? null;
 }
 
 export function uuidOf(xml: string): string | null {

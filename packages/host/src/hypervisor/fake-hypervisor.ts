@@ -2,14 +2,17 @@ import { type ListedDomain, type MigrationProgress, QuorateError } from "@quorat
 import { parseDomain } from "../definition/parse-domain.ts";
 import { isStartedOutside, prepareDefinition } from "../definition/prepare-definition.ts";
 import { readDefinition } from "../definition/read-definition.ts";
+import { Claims } from "./claims.ts";
 import { FakeResources } from "./fake-resources.ts";
 import { vmNumber } from "../definition/vm-number.ts";
 import type {
+  DomainIdentity,
   GuestEvent,
   HostCapacity,
   Hypervisor,
   KnownDomain,
   LiveVm,
+  ManagedVms,
   VmEnd,
   VmState,
   MigrationTarget,
@@ -82,6 +85,10 @@ class FakeHypervisor implements Hypervisor {
   readonly resources: FakeResources;
   readonly #vms: FakeVms;
   readonly #ownListeners = new Set<() => void>();
+  readonly #claims = new Claims({
+    active: async () => [...this.#vms.guests.values()],
+    liveXml: async (uuid) => this.#vms.guests.values().find((guest) => guest.uuid === uuid)?.xml,
+  });
 
   constructor(vms: FakeVms) {
     this.#vms = vms;
@@ -92,14 +99,20 @@ class FakeHypervisor implements Hypervisor {
     return this.#vms.isAbsent;
   }
 
-  async inspect(): Promise<ObservedVm[]> {
+  async inspect(managed?: ManagedVms): Promise<ObservedVm[]> {
     this.#assertAvailable();
-    return [...this.#vms.guests.values()]
+    const guests = [...this.#vms.guests.values()];
+    const others = managed && (await this.#claims.identify([...this.#vms.guests.keys()], managed));
+    return guests
       .map(({ name, state, held }) => ({
-        ...{ name, state },
+        ...{ name, state, ...others?.get(name) },
         ...(state === "paused" && held === true ? { held: true as const } : {}),
       }))
       .sort((left, right) => (left.name < right.name ? -1 : 1));
+  }
+
+  claim(domain: DomainIdentity): void {
+    this.#claims.add(domain);
   }
 
   async live(names: readonly string[]): Promise<LiveVm[]> {
@@ -157,10 +170,10 @@ class FakeHypervisor implements Hypervisor {
     return [...this.#vms.persistentDomains].flatMap(([name, { autostart }]) => (autostart ? [name] : []));
   }
 
-  async setAutostart(name: string, isOn: boolean): Promise<void> {
+  async setAutostart({ name, uuid }: DomainIdentity, isOn: boolean): Promise<void> {
     this.#assertAvailable();
     const persistentDomains = this.#vms.persistentDomains.get(name);
-    if (persistentDomains !== undefined) persistentDomains.autostart = isOn;
+    if (persistentDomains?.xml.includes(uuid) === true) persistentDomains.autostart = isOn;
   }
 
   async renamePersistent(uuid: string, name: string): Promise<void> {
@@ -193,7 +206,7 @@ class FakeHypervisor implements Hypervisor {
   }
 
   async rebootInPlace(name: string): Promise<void> {
-    const guest = this.#guest(name);
+    const guest = await this.#guest(name);
     guest.xml = guest.xml.replace("<on_reboot>destroy<", "<on_reboot>restart<");
   }
 
@@ -227,6 +240,7 @@ class FakeHypervisor implements Hypervisor {
     }
     const state = paused ? ({ state: "paused", held: true } as const) : ({ state: "running" } as const);
     guests.set(name, { name, uuid, xml, ...state, answersShutdown: !name.startsWith("deaf") });
+    this.#claims.noteStart(name, xml);
     this.#vms.changed();
   }
 
@@ -242,23 +256,21 @@ class FakeHypervisor implements Hypervisor {
   }
 
   async pause(name: string): Promise<void> {
-    Object.assign(this.#guest(name), { state: "paused", held: true });
+    Object.assign(await this.#guest(name), { state: "paused", held: true });
     this.#vms.changed();
   }
 
   async resume(name: string): Promise<void> {
-    Object.assign(this.#guest(name), { state: "running", held: false });
+    Object.assign(await this.#guest(name), { state: "running", held: false });
     this.#vms.changed();
   }
 
-  async destroy(name: string): Promise<void> {
-    this.#assertAvailable();
-    this.#vms.end(name);
+  async destroy(name: string, { isGone = false } = {}): Promise<void> {
+    if (!isGone && (await this.#claimed(name)) !== undefined) this.#vms.end(name);
   }
 
   async shutDown(name: string, graceMs: number): Promise<boolean> {
-    this.#assertAvailable();
-    const guest = this.#vms.guests.get(name);
+    const guest = await this.#claimed(name);
     if (guest === undefined) return true;
     if (!guest.answersShutdown) await new Promise((resolve) => setTimeout(resolve, graceMs));
     this.#vms.end(name);
@@ -266,7 +278,7 @@ class FakeHypervisor implements Hypervisor {
   }
 
   async migrate(name: string, target: MigrationTarget): Promise<void> {
-    const guest = this.#guest(name);
+    const guest = await this.#guest(name);
     const there = this.#vms.others.get(target.address);
     if (there === undefined || there.isDown || there.guests.has(name)) {
       throw new QuorateError("MIGRATION_REFUSED", `${target.address} does not take ${name}.`, "It runs on.");
@@ -320,9 +332,14 @@ class FakeHypervisor implements Hypervisor {
     throw new QuorateError("HYPERVISOR_DOWN", "Libvirt does not answer.", "It is tried again automatically.");
   }
 
-  #guest(name: string): Guest {
+  async #claimed(name: string): Promise<Guest | undefined> {
     this.#assertAvailable();
-    const guest = this.#vms.guests.get(name);
+    const uuid = await this.#claims.uuidOf(name);
+    return this.#vms.guests.values().find((guest) => guest.uuid === uuid);
+  }
+
+  async #guest(name: string): Promise<Guest> {
+    const guest = await this.#claimed(name);
     if (guest !== undefined) return guest;
     throw new QuorateError(
       "MACHINE_UNKNOWN",

@@ -70,8 +70,24 @@ export interface KnownDomain extends ListedDomain {
   readonly xml: string;
 }
 
+export interface DomainIdentity {
+  readonly name: string;
+  readonly uuid: string;
+}
+
+/** Tells how to recognise the managed VM with this name, or returns null if there is none. */
+export type ManagedVms = (name: string) => {
+  /** The VM has a placement on this host. */
+  readonly isPlaced: boolean;
+  readonly uuids: readonly string[];
+  /** False if the VM may have yet another UUID, because a definition is missing. */
+  readonly isComplete: boolean;
+} | null;
+
 export interface ObservedVm {
   readonly name: string;
+  /** Set if the domain is not the managed VM of its name (`other`), or if nothing proves that it is. */
+  readonly identity?: "other" | "unknown";
   readonly state: VmState;
   /** Set if the VM was paused deliberately, by any party, and not because of a failure. */
   readonly held?: true;
@@ -124,6 +140,9 @@ export interface HostCapacity {
  * Controls the VMs of this host. Operations throw QuorateError: TOOL_MISSING, HYPERVISOR_DOWN (libvirtd is dead or
  * hung; retry later), MACHINE_EXISTS (the name or UUID is taken), DEFINITION_BROKEN, STORAGE_UNREACHABLE, NO_MEMORY,
  * MIGRATION_REFUSED, or TOOL_FAILED with the tool's own message.
+ *
+ * An operation that changes a running VM, or asks its guest, reaches only a domain that is claimed: by `claim`, `start` or
+ * `inspect`. Domains are read through a read-only connection, except for `definitions` and `persistentXml`, which include passwords.
  */
 export interface Hypervisor {
   readonly resources: HostResources;
@@ -133,10 +152,12 @@ export interface Hypervisor {
    */
   isAbsent(): Promise<boolean>;
   /**
-   * Lists all domains that are running, paused or holding resources. Only a domain that `isPlaced` here is asked for its part
-   * in a migration, so no other is ever `incoming-complete` or `moved-out`.
+   * Lists all domains that are running, paused or holding resources. With `managed`, it tells their identity and claims the
+   * managed ones. Only a placed one is asked for its part in a migration, so no other is `incoming-complete` or `moved-out`.
    */
-  inspect(isPlaced?: (name: string) => boolean): Promise<ObservedVm[]>;
+  inspect(managed?: ManagedVms): Promise<ObservedVm[]>;
+  /** Names the domain that is about to be started or received as a managed VM. */
+  claim(domain: DomainIdentity): void;
   /** Returns the live XML of these VMs. Those that are not running are omitted. */
   live(names: readonly string[]): Promise<LiveVm[]>;
   /**
@@ -166,8 +187,8 @@ export interface Hypervisor {
   copyBootFiles(name: string, xml: string): Promise<string>;
   /** Lists the domains that libvirt starts at boot. */
   autostarting(): Promise<string[]>;
-  /** Sets whether libvirt starts this domain at boot, which it must not do for a managed VM. */
-  setAutostart(name: string, isOn: boolean): Promise<void>;
+  /** Sets whether libvirt starts this domain at boot, which it must not do for a managed VM. Succeeds if there is none. */
+  setAutostart(domain: DomainIdentity, isOn: boolean): Promise<void>;
   /** Renames the inactive persistent domain with this UUID. Succeeds if there is none. */
   renamePersistent(uuid: string, name: string): Promise<void>;
   capacity(): Promise<HostCapacity>;

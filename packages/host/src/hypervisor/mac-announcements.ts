@@ -1,7 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { HostContext } from "../tools/host-context.ts";
 import type { VirshSession } from "./virsh-session.ts";
-import { domainHandle, type VirshOptions, virshOfDomain } from "./virsh.ts";
+import { type VirshOptions, virshOfDomain } from "./virsh.ts";
 
 /** QEMU sends five RARP frames from each NIC, of whatever model, and has a virtio guest announce its own addresses too. */
 const ANNOUNCE_SELF = JSON.stringify({
@@ -14,33 +13,28 @@ const ANNOUNCE_SELF = JSON.stringify({
  * would otherwise wait in a virsh of its own. A hung QEMU holds up the others for one timeout at most.
  */
 export class MacAnnouncements {
-  readonly #context: HostContext;
   readonly #options: VirshOptions;
   readonly #session: VirshSession;
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(context: HostContext, options: VirshOptions, session: VirshSession) {
-    this.#context = context;
+  constructor(options: VirshOptions, session: VirshSession) {
     this.#options = options;
     this.#session = session;
   }
 
-  announce(name: string): Promise<void> {
+  announce(uuid: string): Promise<void> {
     const turn = Promise.race([this.#last, delay(this.#options.timeoutMs, null, { ref: false })]);
-    const announced = turn.then(() => this.#announceNow(name));
+    const announced = turn.then(() => this.#announceNow(uuid));
     this.#last = announced.catch(() => null);
     return announced;
   }
 
-  async #announceNow(name: string): Promise<void> {
-    const domain = { name, active: true };
-    const handle = await domainHandle(this.#context, this.#options, domain);
-    if (handle === null) return;
+  async #announceNow(uuid: string): Promise<void> {
     await this.#session.run({
-      line: `qemu-monitor-command '${handle}' '${ANNOUNCE_SELF}'`,
+      line: `qemu-monitor-command ${uuid} '${ANNOUNCE_SELF}'`,
       parse: (text) => (text.includes('{"return":') ? text : null),
       runSeparately: (context, options) =>
-        virshOfDomain(context, options, domain, (each) => ["qemu-monitor-command", each, ANNOUNCE_SELF]),
+        virshOfDomain(context, options, uuid, (each) => ["qemu-monitor-command", each, ANNOUNCE_SELF]),
     });
   }
 }

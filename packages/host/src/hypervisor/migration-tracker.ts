@@ -138,6 +138,8 @@ export class MigrationTracker {
       case "starting":
         return "incoming";
       case "between":
+        // The source is paused for the last round, and is still the only complete instance.
+        if (jobs?.leaving === true) return "migrating";
         // If the migration finished after the state was read, the target is the only instance left, and must never be
         // mistaken for a source.
         if (isOwnMigration || (jobs?.arriving === false && !jobs.arrived)) return "moved-out";

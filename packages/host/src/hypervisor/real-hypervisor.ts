@@ -9,17 +9,20 @@ import {
 import type { HostContext } from "../tools/host-context.ts";
 import { completeDefinition } from "../definition/complete-definition.ts";
 import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
+import { Claims } from "./claims.ts";
 import { DOMAIN_LIST_COMMAND, parseDomainList } from "./domain-list.ts";
 import { DomainEvents } from "./domain-events.ts";
 import { domainJobsCommand, type DomainJobs, type DomainProcess, parseDomainJobs } from "./domain-states.ts";
 import type { HostResources } from "./host-resources.ts";
 import { currentJob, pingAgent, setClock, signOfBackup } from "./guest-checks.ts";
 import type {
+  DomainIdentity,
   GuestEvent,
   HostCapacity,
   Hypervisor,
   KnownDomain,
   LiveVm,
+  ManagedVms,
   VmEnd,
   MigrationTarget,
   ObservedVm,
@@ -38,13 +41,13 @@ import { resolveDefinition } from "../definition/resolve-definition.ts";
 import { restoreDisks, withMarksOf } from "../storage/kinds.ts";
 import { withPreparedDisks } from "../definition/hotplugged-disks.ts";
 import { StartPreparation } from "./start-preparation.ts";
-import { queryStates } from "./state-query.ts";
+import { queryActive, queryStates } from "./state-query.ts";
 import { isTestDomain } from "./test-domains.ts";
 import { withFile } from "./with-file.ts";
 import { VirshSession } from "./virsh-session.ts";
 import {
   type DomainCommand,
-  domainHandle,
+  isAmbiguousName,
   linesOf,
   SYSTEM_URI,
   virsh,
@@ -78,8 +81,8 @@ const PRESS_AGAIN_MS = 5000;
 const OUTGOING_MIGRATION = "Outgoing migration";
 
 /**
- * Drives libvirt through virsh: one process per command (20 to 35 ms), plus one long-lived process for events and one
- * for states, XML and announcements.
+ * Drives libvirt through virsh: one process per command (20 to 35 ms), plus two long-lived read-only ones, for events and
+ * for states and XML.
  */
 export function createRealHypervisor(context: HostContext, options: RealHypervisorOptions): Hypervisor {
   return new RealHypervisor(context, options);
@@ -91,7 +94,14 @@ class RealHypervisor implements Hypervisor {
   readonly #uri: string;
   readonly #timeoutMs: number;
   readonly #events: DomainEvents;
+  readonly #reading: VirshOptions;
   readonly #session: VirshSession;
+  /** For announcements and XML with passwords. It connects only once it is used. */
+  readonly #fullSession: VirshSession;
+  readonly #claims = new Claims({
+    active: () => queryActive(this.#session),
+    liveXml: async (uuid) => (await domainXml(this.#session, [uuid]))[0],
+  });
   readonly #announcements: MacAnnouncements;
   readonly #migrations = new MigrationTracker();
   readonly #statusDirectory: string;
@@ -104,10 +114,12 @@ class RealHypervisor implements Hypervisor {
     this.#uri = uri;
     this.#timeoutMs = timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#preparation = new StartPreparation(context);
-    this.#events = new DomainEvents(context, uri);
+    this.#reading = { ...this.#options(), readOnly: {} };
+    this.#events = new DomainEvents(context, this.#reading);
     this.resources = createRealResources(context, this.#options());
-    this.#session = new VirshSession(context, this.#options());
-    this.#announcements = new MacAnnouncements(context, this.#options(), this.#session);
+    this.#session = new VirshSession(context, this.#reading);
+    this.#fullSession = new VirshSession(context, this.#options());
+    this.#announcements = new MacAnnouncements(this.#options(), this.#fullSession);
   }
 
   /**
@@ -124,22 +136,34 @@ class RealHypervisor implements Hypervisor {
     );
   }
 
-  async inspect(isPlaced?: (name: string) => boolean): Promise<ObservedVm[]> {
+  async inspect(managed?: ManagedVms): Promise<ObservedVm[]> {
     const all = await queryStates(this.#session);
-    const states = all.filter(({ name }) => !isTestDomain(name) || isPlaced?.(name) === true);
+    const states = all.filter(({ name }) => !isTestDomain(name) || managed?.(name) != null);
     const seen =
-      isPlaced === undefined
-        ? states.map((each) => observed(each))
-        : await this.#migrations.classify(states, (domains) => this.#jobsOf(domains), isPlaced);
+      managed === undefined ? states.map((each) => observed(each)) : await this.#classify(states, managed);
     await this.#events.awaitEnds(seen.map(({ name }) => name));
     return seen;
   }
 
+  async #classify(states: readonly DomainProcess[], managed: ManagedVms): Promise<ObservedVm[]> {
+    const others = await this.#claims.identify(
+      states.map(({ name }) => name),
+      managed,
+    );
+    const isPlaced = (name: string) => !others.has(name) && managed(name)?.isPlaced === true;
+    const seen = await this.#migrations.classify(states, (domains) => this.#jobsOf(domains), isPlaced);
+    return seen.map((each) => ({ ...each, ...others.get(each.name) }));
+  }
+
+  claim(domain: DomainIdentity): void {
+    this.#claims.add(domain);
+  }
+
   async live(names: readonly string[]): Promise<LiveVm[]> {
-    const handles = [];
-    for (const name of names)
-      handles.push(await domainHandle(this.#context, this.#options(), { name, active: true }));
-    const running = handles.filter((handle) => handle !== null);
+    const active = names.some(isAmbiguousName) ? await queryActive(this.#session) : [];
+    const running = names.flatMap((name) =>
+      isAmbiguousName(name) ? (active.find((each) => each.name === name)?.uuid ?? []) : name,
+    );
     const found = await domainXml(this.#session, running);
     return found.flatMap((xml) => {
       const name = nameOfRunning(xml);
@@ -161,12 +185,12 @@ class RealHypervisor implements Hypervisor {
   }
 
   async domains(): Promise<ListedDomain[]> {
-    const all = parseDomainList(await this.#virsh([DOMAIN_LIST_COMMAND]));
+    const all = parseDomainList(await this.#read([DOMAIN_LIST_COMMAND]));
     return all.filter(({ name, persistent }) => persistent || !isTestDomain(name));
   }
 
   async persistentXml(uuids: readonly string[]): Promise<Map<string, string>> {
-    const found = await domainXml(this.#session, uuids, "--inactive --security-info");
+    const found = await domainXml(this.#fullSession, uuids, "--inactive --security-info");
     return new Map(found.map((xml) => [uuidOf(xml) ?? "", xml]));
   }
 
@@ -175,26 +199,30 @@ class RealHypervisor implements Hypervisor {
   }
 
   async snapshots(name: string): Promise<string[]> {
-    const list = (domain: string) => ["snapshot-list", domain, "--name"];
-    return linesOf((await this.#runOnActive(name, list)) ?? "");
+    const domain = (await queryActive(this.#session)).find((each) => each.name === name);
+    if (domain === undefined) return [];
+    const list = (uuid: string) => ["snapshot-list", uuid, "--name"];
+    return linesOf((await virshOfDomain(this.#context, this.#reading, domain.uuid, list)) ?? "");
   }
 
   async autostarting(): Promise<string[]> {
-    return linesOf(await this.#virsh(["list", "--all", "--autostart", "--name"]));
+    return linesOf(await this.#read(["list", "--all", "--autostart", "--name"]));
   }
 
-  async setAutostart(name: string, isOn: boolean): Promise<void> {
-    await this.#runOnKnown(name, (domain) => ["autostart", ...(isOn ? [] : ["--disable"]), domain]);
+  async setAutostart({ name, uuid }: DomainIdentity, isOn: boolean): Promise<void> {
+    const domain = (await this.domains()).find((each) => each.uuid === uuid.toLowerCase());
+    if (domain?.name === name && domain.autostart !== isOn)
+      await this.#virsh(["autostart", ...(isOn ? [] : ["--disable"]), uuid]);
   }
 
   async renamePersistent(uuid: string, name: string): Promise<void> {
-    const persistent = linesOf(await this.#virsh(["list", "--inactive", "--uuid", "--name"]));
+    const persistent = linesOf(await this.#read(["list", "--inactive", "--uuid", "--name"]));
     const [, old] = persistent.find((line) => line.startsWith(uuid.toLowerCase()))?.split(/\s+(.*)/, 2) ?? [];
     if (old !== undefined && old !== name) await this.#virsh(["domrename", uuid, "--new-name", name]);
   }
 
   async capacity(): Promise<HostCapacity> {
-    const text = await this.#virsh(["nodeinfo"]);
+    const text = await this.#read(["nodeinfo"]);
     const vcpus = Number(/^CPU\(s\):\s+(\d+)/m.exec(text)?.[1]);
     const memoryKib = Number(/^Memory size:\s+(\d+)/m.exec(text)?.[1]);
     if (vcpus > 0 && memoryKib > 0) return { vcpus, memoryMib: Math.floor(memoryKib / 1024) };
@@ -217,11 +245,12 @@ class RealHypervisor implements Hypervisor {
     return copyBootFiles(this.#context, name, xml);
   }
 
-  async start(_name: string, xml: string, { paused = false } = {}): Promise<void> {
+  async start(name: string, xml: string, { paused = false } = {}): Promise<void> {
     await this.#preparation.prepare();
     await withFile(xml, (path) =>
       this.#virsh(["create", path, ...(paused ? ["--paused"] : [])], START_TIMEOUT_MS),
     );
+    this.#claims.noteStart(name, xml);
   }
 
   async receive(): Promise<void> {
@@ -236,6 +265,7 @@ class RealHypervisor implements Hypervisor {
     const failures: unknown[] = [];
     for (const { name, xml } of await this.live(names)) {
       try {
+        if (uuidOf(xml) !== (await this.#claims.uuidOf(name))) continue;
         if (!(await replugTaps(this.#context, xml, links, reactivated))) continue;
         found.push(name);
         // The new bridge has not learnt the guest's addresses, and the switches may have dropped them.
@@ -365,8 +395,9 @@ class RealHypervisor implements Hypervisor {
     return parseMigrationProgress(stats ?? "");
   }
 
-  announce(name: string): Promise<void> {
-    return this.#announcements.announce(name);
+  async announce(name: string): Promise<void> {
+    const uuid = await this.#claims.uuidOf(name);
+    if (uuid !== null) await this.#announcements.announce(uuid);
   }
 
   takeGuestEvents(): GuestEvent[] {
@@ -416,10 +447,10 @@ class RealHypervisor implements Hypervisor {
     });
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#events.close();
     this.#status?.close();
-    return this.#session.close();
+    await Promise.all([this.#session.close(), this.#fullSession.close()]);
   }
 
   /** Waits for the VM to stop, driven by lifecycle events rather than by polling. */
@@ -451,10 +482,9 @@ class RealHypervisor implements Hypervisor {
 
   async #jobsOf(domains: readonly DomainProcess[]): Promise<Map<string, DomainJobs>> {
     const handles = new Map<string, string>();
-    for (const { name } of domains)
-      handles.set(name, (await domainHandle(this.#context, this.#options(), { name, active: true })) ?? name);
+    for (const { name } of domains) handles.set(name, (await this.#claims.uuidOf(name)) ?? name);
     const asked = domains.map((each) => ({ ...each, name: handles.get(each.name) ?? each.name }));
-    const jobs = parseDomainJobs(await this.#virsh([domainJobsCommand(asked)], JOBS_TIMEOUT_MS));
+    const jobs = parseDomainJobs(await this.#read([domainJobsCommand(asked)], JOBS_TIMEOUT_MS));
     for (const { name, process } of domains)
       if (process === "running" && jobs.get(handles.get(name) ?? name)?.arrived === true)
         await this.#discardArrival(name);
@@ -474,13 +504,13 @@ class RealHypervisor implements Hypervisor {
     return virsh(this.#context, this.#options(timeoutMs), command);
   }
 
-  /** Runs a command on an active domain. Returns null if no such domain has a process. */
-  #runOnActive(name: string, command: DomainCommand, timeoutMs?: number): Promise<string | null> {
-    return virshOfDomain(this.#context, this.#options(timeoutMs), { name, active: true }, command);
+  #read(command: readonly string[], timeoutMs = this.#timeoutMs): Promise<string> {
+    return virsh(this.#context, { ...this.#reading, timeoutMs }, command);
   }
 
-  /** Runs a command on an active or inactive domain. Returns null if libvirt knows no such domain. */
-  #runOnKnown(name: string, command: DomainCommand): Promise<string | null> {
-    return virshOfDomain(this.#context, this.#options(), { name, active: false }, command);
+  /** Runs a command on a claimed domain. Returns null if that has no process. */
+  async #runOnActive(name: string, command: DomainCommand, timeoutMs?: number): Promise<string | null> {
+    const uuid = await this.#claims.uuidOf(name);
+    return uuid === null ? null : await virshOfDomain(this.#context, this.#options(timeoutMs), uuid, command);
   }
 }

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { HostContext } from "../tools/host-context.ts";
 import { ToolSession } from "../tools/tool-session.ts";
-import { SYSTEM_URI, unanswered, type VirshOptions } from "./virsh.ts";
+import { connectArguments, SYSTEM_URI, unanswered, type VirshOptions } from "./virsh.ts";
 
 /** Libvirt may never answer a command, so the next one waits for it only this long. */
 const QUEUE_MS = 250;
@@ -34,7 +34,9 @@ export class VirshSession {
     this.#options = options;
     this.#session = new ToolSession(context, {
       tool: "virsh",
-      arguments: ["--quiet", "-c", options.uri],
+      get arguments() {
+        return ["--quiet", ...connectArguments(options)];
+      },
       findMarkerError(text, mark) {
         const at = text.lastIndexOf(`error: unknown command: '${mark}'\n`);
         return at < 0 ? undefined : at;

@@ -5,8 +5,6 @@ import { runTool, toolFailed } from "../tools/run-tool.ts";
 
 /** virsh's own messages, always in English, which show that its connection to libvirtd broke during the commands. */
 const CONNECTION_LOST = /Disconnected from|Failed to reconnect|Reconnected to the hypervisor/;
-/** virsh first tries such a name as a domain id or UUID, which may match a different domain. */
-const AMBIGUOUS_NAME = /^\d+$|^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i;
 
 /** Maps libvirt's error messages to a code and a hint. The first match wins. */
 const knownErrors = (
@@ -95,20 +93,33 @@ export interface VirshOptions {
   readonly timeoutMs: number;
   /** Matches virsh's error for a command that is not the last of its line, and so does not set the exit code. */
   readonly failure?: RegExp;
+  /** libvirt refuses every change on such a connection. Its users share this object, in which `virsh` notes a substitute socket. */
+  readonly readOnly?: { socket?: string };
+}
+
+/** virsh's own words, which are always English. */
+const NO_READ_ONLY_SOCKET = /Failed to connect socket to '(\S+-sock)-ro'/;
+
+export function connectArguments({ uri, readOnly }: VirshOptions): string[] {
+  if (readOnly === undefined) return ["-c", uri];
+  const socket =
+    readOnly.socket === undefined ? "" : `${uri.includes("?") ? "&" : "?"}socket=${readOnly.socket}`;
+  return ["--readonly", "-c", uri + socket];
 }
 
 /** Runs one virsh command to completion. Throws as documented on `Hypervisor`. */
 export async function virsh(
   context: HostContext,
-  { uri, timeoutMs, failure }: VirshOptions,
+  options: VirshOptions,
   command: readonly string[],
   outputLimitBytes?: number,
 ): Promise<string> {
+  const { timeoutMs, failure, readOnly } = options;
   // For a line of several commands, errors name the one that does the work.
   const what = /\b(dom\w+|define\b|\w+-dumpxml)/.exec(command[0] ?? "")?.[0] ?? command[0] ?? "?";
   let result;
   try {
-    const line = ["virsh", "--quiet", "-c", uri, ...command];
+    const line = ["virsh", "--quiet", ...connectArguments(options), ...command];
     result = await runTool(context, line, {
       timeoutMs,
       isLowPriority: true,
@@ -118,6 +129,13 @@ export async function virsh(
     if (error instanceof QuorateError && /did not end within/.test(error.message))
       throw unanswered(what, timeoutMs, error);
     throw error;
+  }
+  // Some hosts switch the read-only socket off. The main one takes read-only connections too.
+  const socket = NO_READ_ONLY_SOCKET.exec(result.errorOutput)?.[1];
+  if (socket !== undefined && readOnly !== undefined) {
+    const output = await virsh(context, { ...options, readOnly: { socket } }, command, outputLimitBytes);
+    readOnly.socket = socket;
+    return output;
   }
   // The exit code reflects only the last of several commands, so a connection lost earlier must be detected separately.
   const isComplete = !(command[0]?.includes(";") === true && CONNECTION_LOST.test(result.errorOutput));
@@ -135,49 +153,30 @@ export function unanswered(what: string, timeoutMs: number, cause?: unknown): Qu
   );
 }
 
-/** Selects a domain by name, among the active ones or among all that libvirt knows. */
-export interface DomainChoice {
-  readonly name: string;
-  readonly active: boolean;
-}
+/** Builds virsh's arguments from the domain's UUID. */
+export type DomainCommand = (uuid: string) => readonly string[];
 
-/** Builds virsh's arguments from the domain's handle (see `domainHandle`). */
-export type DomainCommand = (handle: string) => readonly string[];
-
-/**
- * Returns an unambiguous handle for virsh: the name, or else the UUID. Returns null if an ambiguous name matches no
- * domain.
- */
-export async function domainHandle(
-  context: HostContext,
-  options: VirshOptions,
-  { name, active }: DomainChoice,
-): Promise<string | null> {
-  if (!AMBIGUOUS_NAME.test(name)) return name;
-  const list = ["list", ...(active ? [] : ["--all"]), "--uuid", "--name"];
-  const known = linesOf(await virsh(context, options, list)).map((line) => line.split(/\s+(.*)/, 2));
-  return known.find(([, each]) => each === name)?.[0] ?? null;
+/** virsh would take such a name for an option, or for another domain's id or UUID. A quote would end it within a line. */
+export function isAmbiguousName(name: string): boolean {
+  return /'|^-|^\d+$|^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(name);
 }
 
 /**
- * Runs a virsh command on one domain, and returns null if the domain does not exist. Existence is checked against
+ * Runs a virsh command on one domain, and returns null if the domain has no process. That is checked against
  * libvirtd's list, never inferred from the error text: virsh also prints "failed to get domain" when libvirtd has died,
  * and libvirtd's messages are in the host's language.
  */
 export async function virshOfDomain(
   context: HostContext,
   options: VirshOptions,
-  domain: DomainChoice,
+  uuid: string,
   command: DomainCommand,
 ): Promise<string | null> {
-  const handle = await domainHandle(context, options, domain);
-  if (handle === null) return null;
   try {
-    return await virsh(context, options, command(handle));
+    return await virsh(context, options, command(uuid));
   } catch (error) {
     if (!(error instanceof QuorateError) || error.code === "HYPERVISOR_DOWN") throw error;
-    const list = ["list", ...(domain.active ? [] : ["--all"]), "--name"];
-    if (linesOf(await virsh(context, options, list)).includes(domain.name)) throw error;
+    if (linesOf(await virsh(context, options, ["list", "--uuid"])).includes(uuid)) throw error;
     return null;
   }
 }

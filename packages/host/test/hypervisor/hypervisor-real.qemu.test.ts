@@ -12,7 +12,7 @@ import {
   tapName,
 } from "../../src/index.ts";
 import { runTool } from "../../src/tools/run-tool.ts";
-import { definitionOf, hypervisorSuite, type HypervisorWorld, prepared } from "./hypervisor-suite.ts";
+import { definitionOf, hypervisorSuite, type HypervisorWorld, PLACED, prepared } from "./hypervisor-suite.ts";
 import { connect, type OwnLibvirtd, startLibvirtd } from "./isolated-libvirtd.ts";
 
 const URI = "qemu:///system";
@@ -99,9 +99,10 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
     };
   });
   afterEach(async () => {
-    for (const host of [world.hypervisor, world.there()]) {
-      for (const { name } of await host.inspect()) await host.destroy(name);
-    }
+    for (const { context } of [own, away])
+      await runTool(context, ["sh", "-c", "virsh list --uuid | xargs -r -n 1 virsh destroy"], {
+        timeoutMs: 60_000,
+      });
   });
   afterAll(async () => {
     await Promise.all(drivers.map((each) => each.close()));
@@ -127,7 +128,7 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
     const { hypervisor, definePersistent } = world;
     await definePersistent("saved", definitionOf("saved", 11));
     onTestFinished(async () => void (await shell("virsh -q undefine saved --managed-save")));
-    for (const { name } of await hypervisor.domains()) await hypervisor.setAutostart(name, false);
+    for (const domain of await hypervisor.domains()) await hypervisor.setAutostart(domain, false);
     await runTool(own.insideContext, ["virsh", "start saved; managedsave saved"], { timeoutMs: 60_000 });
     const listed = (await hypervisor.domains()).find(({ name }) => name === "saved");
     expect(listed).toMatchObject({ persistent: true, autostart: false, hasSavedState: true });
@@ -158,7 +159,7 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
 
     await hypervisor.start(name, prepared(name, 1));
     await hypervisor.migrate(name, world.target);
-    expect(await world.there().inspect(() => true)).toEqual([{ name, state: "incoming-complete" }]);
+    expect(await world.there().inspect(PLACED)).toEqual([{ name, state: "incoming-complete" }]);
   });
 
   it("keep the statistics of another program's migration, and take it for no arrival after an adoption", async () => {
@@ -167,16 +168,39 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
     const there = world.there();
     const virsh = async (line: string) => (await runTool(away.context, ["virsh", line])).output;
     await virsh("resume a");
-    await there.inspect(() => false);
+    await there.inspect(() => null);
     expect(await virsh("domjobinfo a --completed --keep-completed")).toContain("Incoming migration");
     await virsh("suspend a");
-    expect(await there.inspect(() => true)).toEqual([{ name: "a", state: "paused", held: true }]);
+    expect(await there.inspect(PLACED)).toEqual([{ name: "a", state: "paused", held: true }]);
+  });
+
+  it.each(["libvirt-sock", "libvirt-sock-ro"])("are watched read-only, even without %s", async (socket) => {
+    const name = "Ann's VM";
+    await world.hypervisor.start(name, definitionOf(name, 1));
+    const log = join(tmpdir(), `reads-${process.pid}`);
+    const hypervisor = createRealHypervisor(logging(own.context, log), { uri: URI });
+    await shell(`mv /run/libvirt/${socket} /run/libvirt/moved`);
+    try {
+      expect(await hypervisor.inspect(() => null)).toEqual([{ name, state: "running", identity: "unknown" }]);
+      // The second call comes when the events are subscribed to.
+      let calls = 0;
+      await new Promise<void>((resolve) => hypervisor.onChange(() => ++calls > 1 && resolve()));
+      expect(await hypervisor.live([name])).toMatchObject([{ name }]);
+      expect((await hypervisor.domains()).map(({ uuid }) => uuid)).toContain(UUID);
+      expect(await hypervisor.snapshots(name)).toEqual([]);
+      await world.endGuest(`"${name}"`);
+      await expect.poll(() => hypervisor.endOf(name), { timeout: 20_000 }).toBe("died");
+      expect(readFileSync(log, "utf8")).not.toMatch(/(?<!--readonly) -c qemu:/);
+    } finally {
+      await shell(`mv /run/libvirt/moved /run/libvirt/${socket}`);
+      await hypervisor.close();
+      rmSync(log);
+    }
   });
 
   it("do not list Quorate's own test domain", async () => {
     const { hypervisor } = world;
     await hypervisor.start("quorate-start-test", definitionOf("quorate-start-test", 1));
-    onTestFinished(async () => void (await shell("virsh destroy quorate-start-test")));
     expect(await hypervisor.inspect()).toEqual([]);
     expect((await hypervisor.domains()).map(({ uuid }) => uuid)).not.toContain(UUID);
   });
@@ -354,8 +378,11 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
       await hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: vmNumber(UUID) }));
       await hypervisor.inspect();
       await hypervisor.inspect();
+      await hypervisor.announce("a");
+      await hypervisor.announce("a");
+      await hypervisor.inspect(PLACED);
       writeFileSync(log, "");
-      expect(await hypervisor.inspect()).toMatchObject([{ name: "a", state: "running" }]);
+      expect(await hypervisor.inspect(PLACED)).toMatchObject([{ name: "a", state: "running" }]);
       expect(await hypervisor.live(["a"])).toMatchObject([{ name: "a" }]);
       await hypervisor.announce("a");
       expect(readFileSync(log, "utf8")).toBe("");
@@ -377,7 +404,7 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
     drivers.push(hypervisor);
     await hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: vmNumber(UUID) }));
     expect(await hypervisor.shutDown("a", 5600)).toBe(false);
-    expect(readFileSync(log, "utf8").match(/ shutdown a$/gm)).toHaveLength(2);
+    expect(readFileSync(log, "utf8").match(/ shutdown \S+$/gm)).toHaveLength(2);
   });
 
   it("do not report a VM as destroyed when libvirtd dies before answering", async () => {

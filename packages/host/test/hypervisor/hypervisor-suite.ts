@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { type Hypervisor, vmNumber, prepareDefinition } from "../../src/index.ts";
-import type { MigrationTarget } from "../../src/hypervisor/hypervisor.ts";
+import type { ManagedVms, MigrationTarget } from "../../src/hypervisor/hypervisor.ts";
 
 /** A host with its own hypervisor, and the actions that a test can apply to it from outside. */
 export interface HypervisorWorld {
@@ -26,6 +26,9 @@ export interface HypervisorWorld {
 }
 
 const uuidOf = (index: number) => `00000000-0000-4000-8000-${index.toString(16).padStart(12, "0")}`;
+
+/** Every name belongs to a VM that is placed here, and has the first UUID. */
+export const PLACED: ManagedVms = () => ({ isPlaced: true, uuids: [uuidOf(1)], isComplete: true });
 
 export function definitionOf(name: string, index: number, disk = ""): string {
   return `<domain type='qemu'><name>${name}</name><uuid>${uuidOf(index)}</uuid><memory unit='MiB'>32</memory>
@@ -112,34 +115,63 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     });
   });
 
+  it("changes no domain that has only the name, or only the UUID, of a managed VM", async () => {
+    const { hypervisor: outsider, another, target } = world();
+    const hypervisor = another();
+    const attempts = async (name: string) => [
+      await refusal(hypervisor.pause(name)),
+      await refusal(hypervisor.migrate(name, target)).then((code) => code !== "done"),
+      await refusal(hypervisor.shutDown(name, 1)),
+      await refusal(hypervisor.destroy(name)),
+    ];
+    const asIfGone = ["MACHINE_UNKNOWN", true, "done", "done"];
+    await hypervisor.start("a", prepared("a", 1));
+    // Without a definition, the process's user shows that Quorate has started it.
+    const lost: ManagedVms = () => ({ isPlaced: true, uuids: [], isComplete: false });
+    const restarted = another();
+    expect(await restarted.inspect(lost)).toEqual([{ name: "a", state: "running" }]);
+    await restarted.destroy("a");
+
+    await outsider.start("a", definitionOf("a", 2));
+    expect(await attempts("a")).toEqual(asIfGone);
+    expect(await hypervisor.inspect(PLACED)).toMatchObject([{ identity: "other" }]);
+    for (const managed of [() => null, lost])
+      expect(await hypervisor.inspect(managed)).toMatchObject([{ identity: "unknown" }]);
+    expect(await attempts("a")).not.toContain("done");
+    hypervisor.claim({ name: "b", uuid: uuidOf(2) });
+    expect(await attempts("b")).toEqual(asIfGone);
+    expect(await states()).toEqual(["a running"]);
+  });
+
   describe("live-migrated VMs", () => {
     it("leave the source, wait paused on the target, and behave normally once resumed", async () => {
       const { hypervisor, there, target } = world();
       const other = there();
-      const seen = async () => (await other.inspect(() => true)).map(({ name, state }) => `${name} ${state}`);
+      const seen = async () => (await other.inspect(PLACED)).map(({ name, state }) => `${name} ${state}`);
       await hypervisor.start("a", prepared("a", 1));
       await hypervisor.migrate("a", target);
       expect(await hypervisor.inspect()).toEqual([]);
       expect(await seen()).toEqual(["a incoming-complete"]);
       // A restarted process on the target sees the same state.
-      expect(await there().inspect(() => true)).toEqual([{ name: "a", state: "incoming-complete" }]);
+      expect(await there().inspect(PLACED)).toEqual([{ name: "a", state: "incoming-complete" }]);
       await other.resume("a");
       expect(await seen()).toEqual(["a running"]);
       await other.pause("a");
       expect(await seen()).toEqual(["a paused"]);
-      expect(await there().inspect(() => true)).toEqual([{ name: "a", state: "paused", held: true }]);
+      expect(await there().inspect(PLACED)).toEqual([{ name: "a", state: "paused", held: true }]);
       await other.destroy("a");
     });
 
     it("keep running on the source when the target refuses them", async () => {
       const { hypervisor, there, target } = world();
-      await there().start("a", prepared("a", 1));
+      const other = there();
+      await other.start("a", prepared("a", 1));
       await hypervisor.start("a", prepared("a", 1));
       expect(await refusal(hypervisor.migrate("a", target))).toBe("MIGRATION_REFUSED");
       const nowhere = { ...target, address: "127.0.0.9" };
       expect(await refusal(hypervisor.migrate("a", nowhere))).toBe("MIGRATION_REFUSED");
       expect(await states()).toEqual(["a running"]);
-      await there().destroy("a");
+      await other.destroy("a");
     });
   });
 
@@ -205,11 +237,13 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     const find = async () => (await hypervisor.definitions()).find(({ name }) => name === "kept");
     expect(await find()).toMatchObject({ autostart: true, persistent: true });
     expect((await find())?.xml).toContain(uuidOf(9));
+    const kept = { name: "kept", uuid: uuidOf(9) };
+    await hypervisor.setAutostart({ ...kept, uuid: uuidOf(7) }, false);
     expect(await hypervisor.autostarting()).toEqual(["kept"]);
-    await hypervisor.setAutostart("kept", false);
-    await hypervisor.setAutostart("kept", true);
+    await hypervisor.setAutostart(kept, false);
+    await hypervisor.setAutostart(kept, true);
     expect(await hypervisor.autostarting()).toContain("kept");
-    await hypervisor.setAutostart("kept", false);
+    await hypervisor.setAutostart(kept, false);
     expect((await find())?.autostart).toBe(false);
     expect(await hypervisor.autostarting()).toEqual([]);
     await hypervisor.renamePersistent(uuidOf(7), "kept");

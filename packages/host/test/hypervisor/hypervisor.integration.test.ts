@@ -393,6 +393,7 @@ describe("the migration tracker", () => {
     ]);
     expect(await stateIn(tracker, "paused", asked({}))).toEqual(["incoming-complete"]);
     expect(await stateIn(new MigrationTracker(), "between", asked({}))).toEqual(["moved-out"]);
+    expect(await stateIn(new MigrationTracker(), "between", asked({ leaving: true }))).toEqual(["migrating"]);
     expect(domainJobsCommand([{ name: "c", process: "between" }])).toBe(
       "echo '<machine>c<now>'; domjobinfo 'c'; echo <before>; domjobinfo 'c' --completed --keep-completed; hostname",
     );

@@ -7,6 +7,7 @@ import { VM_GUARDS } from "./vms.ts";
 import type { Mutation } from "./mutation.ts";
 import { OLDER_HOST_GUARDS } from "./older-hosts.ts";
 import { OWNER_GUARDS } from "./owners.ts";
+import { OWNERSHIP_GUARDS } from "./ownership.ts";
 import { PROMISES } from "./promises.ts";
 import { REACH } from "./reachability.ts";
 import { CONFIG_STORE_GUARDS } from "./config-store.ts";
@@ -33,6 +34,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...DISKS,
   ...TWO_HOSTS_GUARDS,
   ...VM_GUARDS,
+  ...OWNERSHIP_GUARDS,
   ...STAYING,
   ...UNPROTECTED,
   ...STORAGE_GUARDS,

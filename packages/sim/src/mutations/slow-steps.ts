@@ -66,7 +66,7 @@ export const SLOW_STEP_GUARDS = guards({
   },
   "step-without-an-instance-counts": {
     rule: "A host is not readmitted while a step is in flight for a VM that has no instance yet, such as a preempt.",
-    edits: edit(REPORT, "hasStep(state, each) || (each.instance", "(each.instance"),
+    edits: edit(REPORT, "hasStep(state, each) || each.instance", "each.instance"),
     breaks: "any",
     attempts: [seedsOf("san-late-fence", 40)],
     settled:

@@ -13,6 +13,7 @@ const RECORDS_SCHEDULE = "packages/core-config/test/records-schedule.ts";
 const CASE_FILES: Record<string, string> = {
   "message-cases": "packages/core-vm/test/support/message-cases.ts",
   "record-cases": "packages/core-vm/test/support/record-cases.ts",
+  "unmanaged-cases": "packages/core-vm/test/support/unmanaged-cases.ts",
   "extension-cases": "packages/core-failover/test/extension-cases.ts",
 };
 const RECORDS_STEPS = 400;

@@ -26,7 +26,7 @@ export const STORAGE_GUARDS = guards({
     rule: "A host that finds an instance gone releases its placement only behind a closed gate, after a reset.",
     edits: [
       ...edit(RETIRE, "record.started != null && facts.hasLeftovers &&", "false &&"),
-      ...edit(INSTANCES, "facts.instance === null && facts.wasFoundOpen &&", "false &&"),
+      ...edit(INSTANCES, "hasNone && facts.wasFoundOpen &&", "false &&"),
       ...edit(REPORT, "return facts.wasFoundOpen ?", "return false ?"),
     ],
     attempts: [seedsOf("nfs-crash", 400)],
@@ -69,7 +69,7 @@ export const STORAGE_GUARDS = guards({
   },
   "blocked-instance-is-killed": {
     rule: "An instance that has lost its placement is destroyed even while its migration hangs.",
-    edits: edit(RETIRE, "return killIfBlocked(context, facts);", "return;"),
+    edits: edit(RETIRE, "return killIfBlocked(context, facts, reasonToDestroy(facts, why));", "return;"),
     breaks: "liveness",
     attempts: [seedsOf("nfs-blocked-migration", 20)],
   },

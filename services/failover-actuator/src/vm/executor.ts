@@ -6,7 +6,7 @@ import {
   VmIdSchema,
   type VmRecord,
 } from "@quorate/contracts";
-import { type InstanceEnd, isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-vm";
+import { type identityOf, type InstanceEnd, isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-vm";
 import { type Hypervisor, type VmGate, vmNumber, prepareDefinition } from "@quorate/host";
 import { type DiskHolds, refuseUngatedNetworks } from "@quorate/host/resources";
 import { type Definitions, addRecordToRuleset } from "./inventory/definitions.ts";
@@ -51,7 +51,7 @@ export interface VmDeps {
   likelyHolders(): readonly NodeId[];
   /** A VM's record, from any source that this host knows. */
   recordOf(vm: string): VmRecord | null;
-  isPlaced(name: string): boolean;
+  identityOf(vm: string): ReturnType<typeof identityOf>;
   /** Takes the names of all running domains. */
   inspected(names: readonly string[]): void;
   /** Whether a VM may be running on this host, according to the observed instances or the stored records. */
@@ -92,24 +92,15 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       const hasNone = !deps.mayHaveVms() && (await hypervisor.isAbsent());
       const domains = hasNone ? [] : await domainsOf(deps);
       deps.inspected(domains.map(({ name }) => name));
-      // A domain whose name no managed VM can have would make this host's whole report invalid.
-      const seen = [...domains, ...deps.holds.inspect()].filter(
-        ({ name }) => VmIdSchema.safeParse(name).success && !(name in Object.prototype),
-      );
+      const seen = [...domains, ...deps.holds.inspect()].filter(({ name }) => isVmName(name));
       const gone = step.vms.filter((vm) => !seen.some(({ name }) => name === vm));
       const ends = await endsOf(gone, deps);
       const stopped = gone.filter((vm) => ["shut-down", "destroyed", "saved"].includes(ends[vm] ?? ""));
       await Promise.all(stopped.map((vm) => deps.storage.leaveAfterEnd(vm)));
-      const copies = seen.map(({ name, state, held, pausedBy, condition }) => {
-        const byOthers = held === true && !deps.pauses.has(name);
-        return {
-          vm: name,
-          state,
-          ...(byOthers ? { held } : {}),
-          ...(pausedBy && { pausedBy }),
-          ...(condition && { condition }),
-        };
-      });
+      const copies = seen.map(({ name, held, ...rest }) => ({
+        ...{ vm: name, ...rest },
+        ...(held === true && !deps.pauses.has(name) && { held }),
+      }));
       return { kind: "copies-seen", copies, ends };
     }
     case "inspect-gates": {
@@ -229,9 +220,19 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
   }
 }
 
+/** A domain whose name no managed VM can have would make this host's whole report invalid. */
+function isVmName(name: string): boolean {
+  return VmIdSchema.safeParse(name).success && !(name in Object.prototype);
+}
+
 /** A later process of a released VM is left out, so that it is not taken for the instance of the placement. */
-async function domainsOf({ hypervisor, released, isPlaced }: VmDeps) {
-  const domains = await hypervisor.inspect(isPlaced);
+async function domainsOf({ hypervisor, released, identityOf, definitions, likelyHolders }: VmDeps) {
+  const domains = await hypervisor.inspect((name) => {
+    const vm = isVmName(name) ? identityOf(name) : null;
+    const uuids =
+      vm?.definitions.flatMap((digest) => definitions.uuidOf(digest, likelyHolders()) ?? []) ?? [];
+    return vm && { ...vm, uuids, isComplete: vm.isComplete && uuids.length === vm.definitions.length };
+  });
   const areLater = await Promise.all(domains.map(({ name }) => released().hasEnded(name)));
   return domains.filter((_, index) => areLater[index] !== true);
 }
@@ -309,6 +310,7 @@ async function start(
   const { resources } = deps.hypervisor;
   if (step.kind === "receive-copy") {
     const runs = deps.definitions.peek(step.record.started?.definition ?? step.record.definition);
+    if (runs !== undefined) deps.hypervisor.claim(runs.parsed);
     if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);
     if (runs !== undefined) await refuseBypassedPorts(runs.parsed, deps.hypervisor);
     await deps.migrations.checkArrival(step.record, step.from);
@@ -321,6 +323,7 @@ async function start(
   }
   const stored = await deps.definitions.get(step.record.definition, deps.likelyHolders());
   const { xml, parsed } = await deps.toolStarts().definitionFor(step.record, stored);
+  deps.hypervisor.claim(parsed);
   const hold = step.record.started?.hold;
   if (hold !== undefined) {
     // libvirt itself starts no domain during a snapshot of it.

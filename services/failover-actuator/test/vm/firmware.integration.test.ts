@@ -179,7 +179,10 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     const xml = withFirmware(1).replace("<name>vm1<", "<name>web1<");
     write(eight, "adopted");
     await eight.components.hypervisor.start("web1", xml, { paused: false });
-    await until("it is seen", () => eight.components.vmLoop.host.vms["web1"]?.instance?.state === "running");
+    await until(
+      "it is seen",
+      () => eight.components.vmLoop.host.unmanagedDomains["web1"]?.state === "running",
+    );
     const body = { xml, prio: null, wanted: null, running: true };
     await eight.bus.request("failover-actuator", "machine-define", 8, body, 30_000);
     await until("another host has its state", () => versionOn(four)?.node === 8);

@@ -78,7 +78,8 @@ describe("a refused definition", () => {
     await expectRenewed(host);
     expect(snapshot()).toEqual(before);
     await host.define("vm1", 1);
-    expect(host.libvirt.persistentDomains.get("vm1")?.autostart).toBe(false);
+    // A domain with another UUID is not the VM.
+    expect(host.libvirt.persistentDomains.get("vm1")?.autostart).toBe(!xml.includes(uuidOf(1)));
   });
 
   it("leaves nothing on the host that lost against a simultaneous definition", async () => {
@@ -151,7 +152,7 @@ describe("the gate of a running VM is renewed", () => {
 describe("an unmanaged domain", () => {
   const start = (host: VmHost, name: string) =>
     createFakeHypervisor(host.libvirt).start(name, definitionOf(name, 1));
-  const stateOf = (host: VmHost) => host.components.vmLoop.host.vms["plain"]?.instance?.state;
+  const stateOf = (host: VmHost) => host.components.vmLoop.host.unmanagedDomains["plain"]?.state;
 
   it("degrades nothing when it ends, and can be defined at once", async () => {
     const host = await hostWithBystander();
@@ -179,6 +180,30 @@ describe("an unmanaged domain", () => {
     await start(host, "plain");
     await until("it is seen again", () => stateOf(host) === "running");
     expect(host.state("plain")).toBe("running");
+  });
+
+  it("is left alone if it has only the name of another host's VM, and destroyed if it has the UUID too", async () => {
+    const config = configFor([2, 4], { tokenMs: 3000 });
+    const [two, four] = [await site.host(2, config), await site.host(4, config)];
+    for (const host of [two, four]) host.publishQuorum({ leader: 4, members: [2, 4] });
+    await until(
+      "both have reported",
+      () => four.components.inventory.reports.filter(({ memoryMib }) => memoryMib > 0).length === 2,
+    );
+    await two.define("plain", 1);
+    await until("it runs", () => two.state("plain") === "running");
+    await createFakeHypervisor(four.libvirt).start("plain", definitionOf("plain", 2));
+    await until(
+      "it is told apart",
+      () => four.components.vmLoop.host.unmanagedDomains["plain"]?.identity === "other",
+    );
+    two.libvirt.end("plain");
+    await until("the VM is restarted", () => two.state("plain") === "running");
+    expect(four.state("plain")).toBe("running");
+    four.libvirt.end("plain");
+    await start(four, "plain");
+    await until("the log says why", () => four.logged.join().includes("VM_DESTROYED"));
+    await until("it is destroyed", () => !four.libvirt.guests.has("plain"));
   });
 
   it("does not keep its host from reporting, whatever its name is", async () => {

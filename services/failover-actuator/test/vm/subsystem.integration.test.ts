@@ -264,7 +264,7 @@ describe("an invalid definition or command", () => {
     host.libvirt.guests.set("vm1", { name: "vm1", uuid, xml: "", state: "running", answersShutdown: true });
     host.libvirt.changed();
     host.publishQuorum({});
-    await until("it was seen", () => host.components.vmLoop.host.vms["vm1"]?.instance !== undefined);
+    await until("it was seen", () => host.components.vmLoop.host.unmanagedDomains["vm1"] !== undefined);
     await until("it is told", () => host.logged.join("\n").includes("VM_FOREIGN"));
     await expect(host.define("vm1", 1)).rejects.toMatchObject({
       code: "MACHINE_BUSY",

@@ -1,6 +1,6 @@
 /** Writes a definition to this host's own records: for a running VM that is adopted, or while the cluster has no records. */
 import { QuorateError, type VmRecord } from "@quorate/contracts";
-import { failoverAfterDefinition, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
+import { domainStateOf, failoverAfterDefinition, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
 import { hotpluggedDevices, type Hypervisor } from "@quorate/host";
 import type { FirmwareSync, Undo } from "../firmware/firmware-sync.ts";
 import { type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
@@ -13,7 +13,7 @@ export type LocalDeps = NameDeps &
   OtherVmsDeps &
   HostDeps & {
     readonly vmLoop: Pick<VmsLoop, "toHost">;
-    readonly hypervisor: Pick<Hypervisor, "live">;
+    readonly hypervisor: Pick<Hypervisor, "live" | "claim">;
     readonly firmware: Pick<FirmwareSync, "adopt">;
   };
 
@@ -41,12 +41,13 @@ export async function defineLocally(
 ): Promise<boolean> {
   const { name: vm, uuid } = parsed;
   const after = await refuseClash(deps, parsed, replica);
-  const { record = null, instance = null } = deps.vmLoop.host.vms[vm] ?? {};
+  const record = deps.vmLoop.host.vms[vm]?.record ?? null;
+  const state = domainStateOf(deps.vmLoop.host, vm);
   // A forgotten VM that is defined again counts as new.
   const known = record?.wanted === "undefined" ? null : record;
-  if (known !== null && instance !== null) await refuseAnotherUser(deps, known, uuid);
-  const isAdopted = isRunning === true && record === null && after === null && instance?.state === "running";
-  if (known === null && instance !== null && !isAdopted)
+  if (known !== null && state !== null) await refuseAnotherUser(deps, known, uuid);
+  const isAdopted = isRunning === true && record === null && after === null && state === "running";
+  if (known === null && state !== null && !isAdopted)
     throw unmanagedError(vm, record === null && after === null);
   deps.ruleset.check(vm, parsed);
   // A host whose packet filter does not work accepts no VM.
@@ -54,12 +55,13 @@ export async function defineLocally(
   if (known === null) await deps.firmware.adopt(xml, undo, { isRunning: isAdopted });
   const running = isAdopted ? await adoptedInstance(deps, vm, { digest, xml }) : undefined;
   const hasAutostart = autostarting.includes(vm);
-  await restoringAutostart(deps, vm, hasAutostart, async () => {
+  await restoringAutostart(deps, parsed, hasAutostart, async () => {
     // Autostart is turned off before the record is written, or a crash could leave a managed VM that libvirt starts at
     // boot.
-    if (hasAutostart) await deps.hypervisor.setAutostart(vm, false);
+    if (hasAutostart) await deps.hypervisor.setAutostart(parsed, false);
     // There is no await between this check and the record, so another host's record cannot arrive in between.
     if (known === null && after === null) refuseLateName(deps, vm);
+    if (isAdopted) deps.hypervisor.claim(parsed);
     deps.vmLoop.toHost({
       kind: "define",
       after,

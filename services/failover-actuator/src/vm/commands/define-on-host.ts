@@ -6,7 +6,7 @@ import {
   quotedForShell,
   type VmRecord,
 } from "@quorate/contracts";
-import type { VmsLoop } from "@quorate/core-vm";
+import { domainStateOf, type VmsLoop } from "@quorate/core-vm";
 import type { Hypervisor, VmDefinition } from "@quorate/host";
 import type { GateRuleset } from "../gates/ruleset.ts";
 import type { Definitions } from "../inventory/definitions.ts";
@@ -27,9 +27,8 @@ export async function refuseForInstance(
   before: VmRecord | null,
 ): Promise<void> {
   const { name: vm, uuid } = parsed;
-  const instance = deps.vmLoop.host.vms[vm]?.instance ?? null;
   const isNew = before === null || before.wanted === "undefined";
-  if (isNew && instance !== null) throw unmanagedError(vm, before === null);
+  if (isNew && domainStateOf(deps.vmLoop.host, vm) !== null) throw unmanagedError(vm, before === null);
   if (!isNew && before.released === null) await refuseAnotherUser(deps, before, uuid);
   deps.ruleset.check(vm, parsed);
 }
@@ -37,7 +36,7 @@ export async function refuseForInstance(
 /** Turns libvirt's autostart on again if `act` refuses the command and the domain had it. */
 export async function restoringAutostart<Result>(
   { hypervisor, logFailure }: HostDeps,
-  vm: string,
+  { name: vm, uuid }: VmDefinition,
   hadAutostart: boolean,
   act: () => Promise<Result>,
 ): Promise<Result> {
@@ -51,7 +50,7 @@ export async function restoringAutostart<Result>(
     }
     if (hadAutostart)
       await hypervisor
-        .setAutostart(vm, true)
+        .setAutostart({ name: vm, uuid }, true)
         .catch((failure: unknown) =>
           logFailure(failure, `the autostart of ${vm} could not be turned on again`),
         );

@@ -119,7 +119,8 @@ export class Definer {
         // The VM may have been redefined or snapshotted since this definition was completed, which makes it stale.
         deps.vmLoop.host.vms[vm]?.record?.definition === ownBefore ? Promise.resolve(first) : stage(),
       );
-      if (isNew) await restoringAutostart(deps, vm, hasAutostart, () => refuseRival(deps, vm, known.digest));
+      if (isNew)
+        await restoringAutostart(deps, known.parsed, hasAutostart, () => refuseRival(deps, vm, known.digest));
       all.pop()?.settle(true);
       await gateAcceptedVms(deps, [known.parsed]);
       // A running VM gets its host's record before the cluster's, or the master would take it for a stray instance.
@@ -229,6 +230,5 @@ function isReferenced({ inventory }: DefineDeps, { digest, parsed }: Staged): bo
 }
 
 function hasJustEnded({ vmLoop }: DefineDeps, vm: string): boolean {
-  const instance = vmLoop.host.vms[vm]?.instance;
-  return instance?.state === "ended" && instance.placement === null;
+  return vmLoop.host.unmanagedDomains[vm]?.state === "ended";
 }

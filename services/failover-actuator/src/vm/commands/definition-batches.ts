@@ -162,7 +162,7 @@ export class DefinitionBatches {
     const { request, staged, hasAutostart, undo } = waiting;
     // Otherwise a crash could leave a managed VM that libvirt starts at boot.
     waiting.isAutostartOff ||= hasAutostart;
-    if (hasAutostart) await hypervisor.setAutostart(staged.parsed.name, false);
+    if (hasAutostart) await hypervisor.setAutostart(staged.parsed, false);
     // The VM may start on another host at once.
     if (request.restored !== undefined) await firmware.restore(staged.xml, undo, request.firmware ?? []);
     else if (isNew && desired.node === vmLoop.host.config.node) await firmware.adopt(staged.xml, undo);
@@ -172,9 +172,9 @@ export class DefinitionBatches {
     const { staged, isAutostartOff, undo, outcome } = waiting;
     this.#waiting.delete(waiting);
     await undoIfRefused(this.#deps, undo, error);
-    await restoringAutostart(this.#deps, staged.parsed.name, isAutostartOff, () =>
-      Promise.reject(error),
-    ).catch(outcome.reject);
+    await restoringAutostart(this.#deps, staged.parsed, isAutostartOff, () => Promise.reject(error)).catch(
+      outcome.reject,
+    );
   }
 }
 

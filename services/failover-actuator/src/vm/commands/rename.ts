@@ -1,5 +1,5 @@
 import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
-import { afterCommand, afterCreation, type StoredRecord } from "@quorate/core-vm";
+import { domainStateOf, afterCommand, afterCreation, type StoredRecord } from "@quorate/core-vm";
 import { renameDefinition } from "@quorate/host";
 import { type DecideDeps, isShuttingDown, refuseTaken } from "./cluster-define.ts";
 import { type Definitions, settingsOfDefinition } from "../inventory/definitions.ts";
@@ -49,7 +49,7 @@ export async function renameVm(deps: RenameDeps, request: { vm: VmId; to: VmId; 
     const movesVariables = await canMoveVariables(deps.firmware, before.xml);
     const xml = renameDefinition(before.xml, to, { movesVariables });
     const parsed = deps.definitions.read(xml, `the definition of ${to}`);
-    if ((deps.vmLoop.host.vms[to]?.instance ?? null) !== null && isGone(to))
+    if (domainStateOf(deps.vmLoop.host, to) !== null && isGone(to))
       throw new QuorateError(
         "MACHINE_EXISTS",
         `A VM with the name ${to} runs on this host.`,

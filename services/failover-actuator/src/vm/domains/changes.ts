@@ -71,7 +71,7 @@ async function perform(
     case "rename":
       return await changing(hypervisor.renamePersistent(uuid, vm));
     case "disable-autostart":
-      return await changing(hypervisor.setAutostart(vm, false));
+      return await changing(hypervisor.setAutostart({ name: vm, uuid }, false));
     case "store-edit":
       return await storeEdit(deps, step, xml ?? "");
     case "keep": {

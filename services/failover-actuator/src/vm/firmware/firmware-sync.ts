@@ -14,7 +14,13 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import { coalesced, poll } from "@quorate/contracts/jobs";
-import { FIRST_PLACEMENT, type VmsLoop, samePlacement, type StoredRecord } from "@quorate/core-vm";
+import {
+  domainStateOf,
+  FIRST_PLACEMENT,
+  type VmsLoop,
+  samePlacement,
+  type StoredRecord,
+} from "@quorate/core-vm";
 import { type FirmwareDisk, firmwareOf, type VmFirmware, withoutSharedFiles } from "@quorate/host/resources";
 import type { Bus } from "@quorate/runtime";
 import { LocalFiles } from "./local-files.ts";
@@ -222,7 +228,7 @@ export class FirmwareSync {
     await this.collect(firmware);
     const [ahead] = this.#peers.ahead(firmware.uuid, this.#hosts());
     if (ahead !== undefined) this.#options.logFailure(startsWithOlderState(firmware.vm, ahead));
-    const isActive = (vm: string) => (this.#options.vmLoop.host.vms[vm]?.instance ?? null) !== null;
+    const isActive = (vm: string) => domainStateOf(this.#options.vmLoop.host, vm) !== null;
     await this.#enqueue(firmware.uuid, () => this.#files.install(firmware, placement, isActive));
   }
 
@@ -306,6 +312,7 @@ export class FirmwareSync {
       const defined = record === null ? null : this.ofDigest(record.started?.definition ?? record.definition);
       // A hold installs no files, so those of this host may be outdated.
       if (record === null || defined === null || record.started?.hold !== undefined) return [];
+      if (vmLoop.host.unmanagedDomains[record.vm] !== undefined) return [];
       const { placement } = record;
       const [claim, stored] = [this.store.claim(defined.uuid), this.store.header(defined.uuid)?.version];
       const role = roleOfFiles({

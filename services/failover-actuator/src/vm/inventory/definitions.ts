@@ -13,6 +13,7 @@ import {
   applyStorageConfig,
   dependsOnStorageConfig,
   type StorageConfig,
+  uuidOf,
 } from "@quorate/host";
 import { definitionDigest, type RecordStore } from "./record-store.ts";
 
@@ -91,6 +92,12 @@ export class Definitions {
   /** Returns the definition if it is in memory, without any I/O. */
   peek(digest: string): KnownDefinition | undefined {
     return this.#known.get(digest);
+  }
+
+  /** Does not wait for a definition that is not in memory, but fetches it for a later call. */
+  uuidOf(digest: string, askFirst: readonly NodeId[]): string | null {
+    if (!this.#known.has(digest)) void this.find(digest, askFirst).catch(() => null);
+    return this.#known.get(digest)?.parsed.uuid ?? uuidOf(this.#unreadable.get(digest)?.xml ?? "");
   }
 
   /**

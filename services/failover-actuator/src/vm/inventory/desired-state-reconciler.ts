@@ -23,7 +23,7 @@ interface Deps {
   readonly records: Pick<ClusterRecords, "isInUse" | "basis" | "desired" | "hasDefinition" | "commit">;
   readonly definitions: Definitions;
   readonly ruleset: Pick<GateRuleset, "addVm">;
-  readonly hypervisor: Pick<Hypervisor, "autostarting" | "setAutostart" | "isAbsent" | "renamePersistent">;
+  readonly hypervisor: Pick<Hypervisor, "setAutostart" | "isAbsent" | "renamePersistent">;
   readonly presence: Pick<DiskPresence, "keepExistingSnapshots">;
   otherNodes(): readonly NodeId[];
   logFailure(error: unknown, what: string): void;
@@ -113,9 +113,9 @@ export class DesiredStateReconciler {
     const known = await definitions.get(definition, otherNodes());
     if (previous === null) {
       if (isFromElsewhere)
-        await turnAutostartOff(hypervisor, vm).catch((error: unknown) =>
-          logFailure(error, `the autostart of ${vm} is unknown`),
-        );
+        await hypervisor
+          .setAutostart(known.parsed, false)
+          .catch((error: unknown) => logFailure(error, `the autostart of ${vm} is unknown`));
       return known;
     }
     const ran = await definitions.find(previous.definition, otherNodes()).catch(() => null);
@@ -139,10 +139,6 @@ export class DesiredStateReconciler {
       return false;
     }
   }
-}
-
-async function turnAutostartOff(hypervisor: Deps["hypervisor"], vm: VmId): Promise<void> {
-  if ((await hypervisor.autostarting()).includes(vm)) await hypervisor.setAutostart(vm, false);
 }
 
 /** Returns the text to commit with the entry: null if none is needed, undefined if no reachable host has it. */

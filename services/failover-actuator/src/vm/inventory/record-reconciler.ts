@@ -1,6 +1,13 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { NodeId, VmRecord, VmAssignment } from "@quorate/contracts";
-import { correcting, correctionOf, isCorrectable, type VmsLoop, type VmHostState } from "@quorate/core-vm";
+import {
+  domainStateOf,
+  correcting,
+  correctionOf,
+  isCorrectable,
+  type VmsLoop,
+  type VmHostState,
+} from "@quorate/core-vm";
 import {
   type Definitions,
   addRecordToRuleset,
@@ -22,10 +29,11 @@ export interface RecordReconcilerOptions {
 }
 
 /** Whether the VM has a process on this host, or may be about to get one. */
-export function isActive({ vms, orders }: Readonly<VmHostState>, vm: string): boolean {
-  const { instance = null, record = null } = vms[vm] ?? {};
-  const kind = orders[vm]?.order.kind;
-  return instance !== null || record?.released === null || kind === "run" || kind === "incoming";
+export function isActive(host: Readonly<VmHostState>, vm: string): boolean {
+  const [record, kind] = [host.vms[vm]?.record, host.orders[vm]?.order.kind];
+  return (
+    domainStateOf(host, vm) !== null || record?.released === null || kind === "run" || kind === "incoming"
+  );
 }
 
 /**

@@ -1,7 +1,7 @@
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import { type DiskUser, type Hypervisor, imagePathsOf } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
-import type { Inventory, VmsLoop } from "@quorate/core-vm";
+import { domainStateOf, type Inventory, type VmsLoop } from "@quorate/core-vm";
 import type { Definitions } from "../inventory/definitions.ts";
 
 export interface DiskUsersDeps {
@@ -23,7 +23,7 @@ export async function diskUsers(deps: DiskUsersDeps): Promise<DiskUser[]> {
   for (const { vm: name, definition, started } of managed) {
     const [next, running] = [await imagesOf(definition), await imagesOf(started?.definition ?? definition)];
     const live = domains.find((domain) => domain.name === name && domain.isActive)?.paths ?? [];
-    const isActive = vmLoop.host.vms[name]?.instance != null;
+    const isActive = domainStateOf(vmLoop.host, name) !== null;
     const paths = [...new Set([...[...next, ...running].map(({ source }) => source), ...live])];
     const unmarked = next.flatMap(({ source, storage }) => (storage === undefined ? source : []));
     users.push({ kind: "vm", name, isActive, paths });

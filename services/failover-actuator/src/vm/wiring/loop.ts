@@ -1,5 +1,5 @@
 import type { VmReport } from "@quorate/contracts";
-import { type Inventory, isPlacedHere, VmsLoop, type VmsSettings } from "@quorate/core-vm";
+import { type Inventory, identityOf, VmsLoop, type VmsSettings } from "@quorate/core-vm";
 import { BoottimeJumpDetector } from "@quorate/runtime";
 import { reportForAllHosts } from "../compat/blank-names.ts";
 import { heardHostsHave } from "../compat/heard-hosts.ts";
@@ -122,10 +122,11 @@ function createStepDeps(
     diskSwitchOf: (vm) => later().replicated.switchOf(vm),
     likelyHolders: otherNodes,
     recordOf: (vm) => later().vmLoop.inventory.recordOf(vm),
-    isPlaced: (name) => isPlacedHere(later().vmLoop.host, name),
+    identityOf: (vm) => identityOf(later().vmLoop.host, vm, later().vmLoop.inventory.recordOf(vm)),
     inspected: (names) => later().domains.onInspected(names),
     mayHaveVms: () =>
       areRecordsLost ||
+      Object.keys(later().vmLoop.host.unmanagedDomains).length > 0 ||
       Object.values(later().vmLoop.host.vms).some(
         ({ instance, record }) => instance !== null || record?.released === null,
       ),
