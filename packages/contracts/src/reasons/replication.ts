@@ -22,6 +22,11 @@ export const REPLICATION_DECISIONS = {
     rule: "A replicated VM is no longer degraded once both hosts report a current copy, or its replication has ended.",
     otherwise: "Until then it would have had to wait for the host of its only current copy.",
   },
+  DISKS_SWITCHING: {
+    weight: "detail",
+    rule: "A running VM is paused while it is switched to its replicated disks, through empty overlays that are deleted afterwards.",
+    otherwise: "A stopped VM would have got its replicated disks at its next start.",
+  },
   DISKS_SWITCHED: {
     weight: "notable",
     rule: "When replication begins, a running VM is paused for a moment and switched from its files to the replicated devices on top of them.",
@@ -47,6 +52,11 @@ export const REPLICATION_DECISIONS = {
     rule: "A second copy is built on another host when its host was removed, has lost it, or has been away for `machines.rebuild_after`.",
     otherwise:
       "If that host had returned with its copy, it would have received only the blocks that have changed.",
+  },
+  COPY_REMOVED: {
+    weight: "notable",
+    rule: "A copy is removed once a quorum has stored that it is replaced, or that the replication has ended.",
+    otherwise: "Images that Quorate did not create are never deleted.",
   },
   COPY_CHOSEN: {
     weight: "important",

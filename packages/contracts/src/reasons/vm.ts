@@ -67,7 +67,7 @@ export const VM_DECISIONS = {
   },
   VM_DESTROYED: {
     weight: "notable",
-    rule: "Quorate destroys only an instance of a managed VM, which it knows by name and UUID, and only behind closed gates.",
+    rule: "Quorate destroys only an instance of a managed VM, which it knows by its UUID.",
     otherwise: "A domain with another UUID would have been left alone.",
   },
   VM_CLEANED_UP: {
@@ -79,6 +79,17 @@ export const VM_DECISIONS = {
     weight: "detail",
     rule: "A VM whose gates are closed is paused, so that its guest sees no disk errors. It is resumed once a master confirms it.",
     otherwise: "With a lease and a master's confirmation, it would have kept running.",
+  },
+  VM_DEFINITION_TAKEN_OVER: {
+    weight: "notable",
+    rule: "libvirt's own definition of a VM is removed once the cluster has stored it, so that libvirt cannot start a second instance.",
+    otherwise:
+      "A domain with another UUID would have stayed. `quorate vm release` gives the definition back.",
+  },
+  VM_FIRMWARE_REPLACED: {
+    weight: "detail",
+    rule: "A VM starts with its newest UEFI variables and TPM state. A file that is in their place is kept as FILE.replaced.",
+    otherwise: "If this host's file had been the newest, it would have stayed.",
   },
   VM_CHANGED: {
     weight: "important",

@@ -1,5 +1,5 @@
 /** Chooses the next step for one copy. */
-import { orderStep, sortedValues, waitsUntil } from "@quorate/core-step";
+import { hasFailed, orderStep, sortedValues, waitsUntil } from "@quorate/core-step";
 import type { DiskCopy, Replication } from "@quorate/contracts";
 import {
   canMeet,
@@ -27,10 +27,27 @@ export function planCopies(context: ReplicationContext): void {
   for (const facts of sortedValues(state.copies)) {
     const step = isSettled(state, facts) && facts.use !== null ? nextStep(context, facts) : null;
     if (step === null || !orderStep(context, keyOf(facts.id), step)) continue;
+    if (!hasFailed(state, keyOf(facts.id), step.kind)) explainLoss(context, facts, step);
     if (step.kind === "attach" && facts.seen?.isUp === true) facts.attachAtUs = nowUs + REATTACH_US;
     if (step.kind !== "connect") continue;
     facts.aloneIn = null;
     facts.connectAtUs = nowUs + RECONNECT_TOKENS * state.config.tokenUs;
+  }
+}
+
+/** Logs a step that deletes files or kills processes. */
+function explainLoss(context: ReplicationContext, { id, seen }: CopyFacts, step: CopyStep): void {
+  if (step.kind === "remove") {
+    const files = step.deletesData
+      ? "The image files that Quorate created for it are deleted"
+      : "Its images stay";
+    const message = `The copy on this host is being removed, because ${step.why}. ${files}.`;
+    context.recordReason("COPY_REMOVED", message, { replication: id });
+  }
+  if (step.kind === "demote" && seen?.isSuspended === true) {
+    const message =
+      "Any process of the VM that is left here is being killed, because this copy may not complete its writes.";
+    context.recordReason("VM_DESTROYED", message, { replication: id });
   }
 }
 
@@ -74,10 +91,12 @@ function creation({ id, hasCommitted }: CopyFacts, record: Replication, copy: Di
 function removal(record: Replication, seen: SeenCopy, hasSuccessorHere: boolean): CopyStep | null {
   const { id, copies, spared, end } = record;
   if (seen.isUp) return { kind: "down", id };
-  if (spared.includes(seen.copy)) return { kind: "remove", id, deletesData: false };
+  if (spared.includes(seen.copy))
+    return { kind: "remove", id, deletesData: false, why: "it is no longer part of the replication" };
   const isRedundant = copies.filter(({ isCurrent }) => isCurrent).length === 2;
+  const why = end === undefined ? "another copy has replaced it" : "the replication was ended";
   return isRedundant || end !== undefined || hasSuccessorHere
-    ? { kind: "remove", id, deletesData: true }
+    ? { kind: "remove", id, deletesData: true, why }
     : null;
 }
 

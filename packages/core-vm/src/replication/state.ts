@@ -101,7 +101,7 @@ export type ReplicationStep =
   /** Takes a secondary's resource down, without telling the peer. */
   | { kind: "down"; id: string }
   /** Deletes the metadata of a resource that is down and, with `deletesData`, the files that Quorate created. */
-  | { kind: "remove"; id: string; deletesData: boolean };
+  | { kind: "remove"; id: string; deletesData: boolean; why: string };
 
 export type CopyStep = Exclude<ReplicationStep, { kind: "inspect" }>;
 

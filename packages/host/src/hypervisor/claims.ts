@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/contracts";
 import { vmNumber, vmUser } from "../definition/vm-number.ts";
+import { uuidOf } from "./domain-xml.ts";
 import type { DomainIdentity, ManagedVms, ObservedVm } from "./hypervisor.ts";
 
 interface Source {
@@ -25,11 +26,10 @@ export class Claims {
     this.#claims.set(name, { uuid: uuid.toLowerCase(), isSeen });
   }
 
-  /** Claims a domain that this driver has started. Its metadata and comments may name other UUIDs. */
+  /** Claims a domain that this driver has started. */
   noteStart(name: string, xml: string): void {
-    const own = xml.replaceAll(/<!--[^]*?-->|<metadata[\s>][^]*?<\/metadata>/g, "");
-    const uuid = /<uuid>\s*([\da-f-]{36})\s*</i.exec(own)?.[1];
-    if (uuid !== undefined) this.add({ name, uuid }, { isSeen: true });
+    const uuid = uuidOf(xml);
+    if (uuid !== null) this.add({ name, uuid }, { isSeen: true });
   }
 
   /** Returns the UUID for a command, or null if the VM has no process. Throws if the domain of that name is not known to be ours. */

@@ -52,6 +52,8 @@ export function nameOfRunning(xml: string): string | null {
   return name?.replaceAll(/&\w+;/g, (entity) => ENTITIES[entity] ?? entity) ?? null;
 }
 
+/** Returns the domain's UUID. Its metadata and comments may name others. */
 export function uuidOf(xml: string): string | null {
-  return /^ {2}<uuid>(.*)<\/uuid>$/m.exec(xml)?.[1] ?? null;
+  const own = xml.replaceAll(/<!--[^]*?-->|<metadata[\s>][^]*?<\/metadata>/g, "");
+  return /<uuid>\s*([\da-f-]{36})\s*</i.exec(own)?.[1]?.toLowerCase() ?? null;
 }

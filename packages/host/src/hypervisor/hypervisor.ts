@@ -272,6 +272,8 @@ export interface MigrationTarget {
   readonly relay?: { readonly loopback: string; readonly port: number } | undefined;
   /** The stored definition, whose storage marks a VM that was started outside Quorate gets on the target. */
   readonly definition?: string | undefined;
+  /** Is called if the migration has also removed a persistent definition here. */
+  readonly onUndefined?: () => void;
   /** Whether the target makes its own copies of an incoming VM's boot files. */
   readonly copiesBootFiles?: boolean;
   /** The bandwidth limit in MiB/s. If it is 0 or missing, only a limit set with `virsh migrate-setspeed` applies. */

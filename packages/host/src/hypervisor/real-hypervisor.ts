@@ -340,9 +340,11 @@ class RealHypervisor implements Hypervisor {
       });
     try {
       const gated = await this.#gatedXml(name, target);
-      if (gated === null) await migrate([]);
+      if (gated === null) return await migrate([]);
+      const isDefined = (await this.domains()).some((each) => each.name === name && each.persistent);
       // The persistent definition is removed here, or libvirt could start a second instance from it.
-      else await withFile(gated, (path) => migrate(["--undefinesource", "--xml", path]));
+      await withFile(gated, (path) => migrate(["--undefinesource", "--xml", path]));
+      if (isDefined) target.onUndefined?.();
     } catch (error) {
       if (!(error instanceof QuorateError) || error.code === "HYPERVISOR_DOWN") throw error;
       const snapshots = await this.snapshots(name).catch(() => []);

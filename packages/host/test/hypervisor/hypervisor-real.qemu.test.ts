@@ -188,7 +188,7 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
       expect(await hypervisor.live([name])).toMatchObject([{ name }]);
       expect((await hypervisor.domains()).map(({ uuid }) => uuid)).toContain(UUID);
       expect(await hypervisor.snapshots(name)).toEqual([]);
-      await world.endGuest(`"${name}"`);
+      await world.endGuest("Ann*");
       await expect.poll(() => hypervisor.endOf(name), { timeout: 20_000 }).toBe("died");
       expect(readFileSync(log, "utf8")).not.toMatch(/(?<!--readonly) -c qemu:/);
     } finally {

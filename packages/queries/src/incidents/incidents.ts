@@ -19,6 +19,7 @@ import {
   peerOf,
   vmFailureOf,
   vmOf,
+  isSignificant,
 } from "./rows.ts";
 import { type Group, type IncidentKind, Sorter, timeOf } from "./sorter.ts";
 
@@ -48,7 +49,7 @@ export interface Incident {
  */
 export function incidentsOf(rows: readonly JournalRow[], witness: NodeId | null = null): Incident[] {
   const notable = rows
-    .filter(({ weight }) => weight !== "detail")
+    .filter(isSignificant)
     .sort((left, right) => left.wallMs - right.wallMs || left.monoUs - right.monoUs || left.seq - right.seq);
   const sorter = new Sorter(blackoutsIn(notable, witness));
   const timed = withoutIdleWaits(notable).map((row) => ({ row, atMs: timeOf(row) }));

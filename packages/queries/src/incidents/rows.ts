@@ -188,6 +188,14 @@ const OBSTACLES = codes(
 );
 const RECOVERIES = codes("VM_REACHABLE", "VM_READY", "VM_PAUSED", "STORAGE_BACK", "DISKS_REPLICATED");
 
+/** A host that returns may carry these out days after the decision that is the real cause. */
+const REMOVALS = codes("VM_DESTROYED", "VM_DEFINITION_TAKEN_OVER", "COPY_REMOVED");
+
+/** Whether the row can be the cause, a step or the outcome of an incident. */
+export function isSignificant({ weight, code }: JournalRow): boolean {
+  return weight !== "detail" && !REMOVALS.has(code);
+}
+
 export function isConsequence({ code, facts }: JournalRow): boolean {
   return CONSEQUENCES.has(code) || (code === "VM_PAUSED" && facts["held"] === false);
 }

@@ -1,7 +1,7 @@
 /** Finds the incident that an administrator asks about, which is not always the newest entry in a journal. */
 import { assertNever, type NodeId, type ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { peerOf } from "../incidents/rows.ts";
+import { peerOf, isSignificant } from "../incidents/rows.ts";
 import { causeOf } from "./causes.ts";
 import { INCIDENT_FROM, isShortStall, REPORTED_FROM } from "./headlines.ts";
 import { bestOf, type RatedView, Views } from "./incident-views.ts";
@@ -146,7 +146,7 @@ function aboutTime(views: Views, { journals, incidents }: History, atMs: number)
       atMs <= blackout.backMs,
   );
   if (dark !== undefined) return views.ofBlackout(dark);
-  const notable = journals.flatMap(({ rows }) => rows.filter(({ weight }) => weight !== "detail"));
+  const notable = journals.flatMap(({ rows }) => rows.filter(isSignificant));
   const row = nearest(notable.filter((each) => views.severityOf(each) >= REPORTED_FROM)) ?? nearest(notable);
   if (row === undefined) return null;
   const view = views.at(row);

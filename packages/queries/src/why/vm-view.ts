@@ -2,7 +2,14 @@
 import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { matchName } from "../configuration-file.ts";
-import { isConsequence, isHostLoss, isRecovery, isStart, textFact } from "../incidents/rows.ts";
+import {
+  isConsequence,
+  isHostLoss,
+  isRecovery,
+  isStart,
+  textFact,
+  isSignificant,
+} from "../incidents/rows.ts";
 import type { Views } from "./incident-views.ts";
 import type { History, IncidentView, Journal } from "./journal.ts";
 import { vmsOf } from "./rows.ts";
@@ -22,7 +29,7 @@ export function viewOfVm(views: Views, history: History, wanted: string): Incide
   const all = withoutReboots(rowsAboutVm(journals, name)).filter(
     (_, index, rows) => !isNewMasterWait(rows, index),
   );
-  const notable = all.filter(({ weight }) => weight !== "detail");
+  const notable = all.filter(isSignificant);
   const about = notable.length > 0 ? notable : all;
   // After a blackout a VM may be started without anything else being recorded about it.
   const latest = about.findLast((row) => !isConsequence(row) || incidentOf(row)?.blackout != null);

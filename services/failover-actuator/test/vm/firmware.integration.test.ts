@@ -193,6 +193,7 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     await define(two, 2);
     await until("it runs", () => two.state("vm1") === "running");
     expect(filesOf(two)[0]).toBeNull();
+    expect(two.logged.join()).toContain("VM_FIRMWARE_REPLACED");
   });
 
   it("are saved after an upgrade for a VM that was stopped under the older version", async () => {

@@ -32,6 +32,7 @@ async function hostWith(xml: string, peer: Peer) {
       peer !== "silent" && "reports" in peer ? ({ processor: peer.reports } as VmReport) : undefined,
     recordOf: () => null,
     bandwidthMibPerS: () => undefined,
+    logReason: () => {},
     isEncrypted: () => false,
     progressed: () => {},
   } as unknown as MigrationsOptions);

@@ -195,7 +195,7 @@ export const CASES: Record<string, () => void> = {
     forbid(core.step !== undefined, "the only other data is deleted while its successor is being built");
     core.take({ kind: "records", records: [recordWith(7, [copy(1), copy(3)])] });
     core.finds({});
-    assert.deepEqual(core.step, { kind: "remove", id: REPLICATION, deletesData: true });
+    assert.partialDeepStrictEqual(core.step, { kind: "remove", id: REPLICATION, deletesData: true });
   },
 
   "a suspect copy is not used while the other one is current, and is resynced only from a usable one"() {

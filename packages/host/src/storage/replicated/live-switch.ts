@@ -68,7 +68,11 @@ export async function switchObstacle(
 }
 
 /** It also completes a switch that was interrupted. If it throws, the VM may be paused, and it must be called again. */
-export async function switchDisks(domain: RunningDomain, record: Replication): Promise<SwitchResult> {
+export async function switchDisks(
+  domain: RunningDomain,
+  record: Replication,
+  onPause?: () => void,
+): Promise<SwitchResult> {
   const before = await domain.read();
   const [known] = marksOf(before, "replicated").filter(({ replication }) => replication === record.id);
   if (known !== undefined && known["switching"] === undefined) return { kind: "unchanged" };
@@ -85,6 +89,7 @@ export async function switchDisks(domain: RunningDomain, record: Replication): P
   const beganMs = performance.now();
   let failure: unknown = null;
   try {
+    onPause?.();
     await domain.run("suspend");
     await copyOverlays(domain, record, before);
   } catch (error) {

@@ -57,6 +57,7 @@ export interface FirmwareSyncOptions {
   /** The firmware files of each managed definition that has any, by digest. */
   definitions(): ReadonlyMap<string, VmFirmware>;
   logFailure(error: unknown): void;
+  logReason(reason: Reason): void;
 }
 
 /** Collects what takes a command's changes back if it is refused. */
@@ -99,7 +100,7 @@ export class FirmwareSync {
     this.#options = options;
     this.store = new FirmwareStore(stateDir, () => this.#changed(), logFailure);
     this.#peers = new FirmwarePeers(bus, this.store, () => this.#run(this.#fetch));
-    this.#files = new LocalFiles(bus.nodeId, disk, this.store);
+    this.#files = new LocalFiles(bus.nodeId, disk, this.store, options.logReason);
   }
 
   start(): void {

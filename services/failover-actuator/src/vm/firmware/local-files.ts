@@ -7,6 +7,7 @@ import {
   type PlacementName,
   QuorateError,
   quotedForShell,
+  type Reason,
 } from "@quorate/contracts";
 import { FIRST_PLACEMENT, samePlacement } from "@quorate/core-vm";
 import { type FirmwareDisk, firmwareFileError, type VmFirmware } from "@quorate/host/resources";
@@ -21,8 +22,10 @@ export class LocalFiles {
   readonly #node: NodeId;
   readonly #disk: FirmwareDisk;
   readonly #store: FirmwareStore;
+  readonly #logReason: (reason: Reason) => void;
 
-  constructor(node: NodeId, disk: FirmwareDisk, store: FirmwareStore) {
+  constructor(node: NodeId, disk: FirmwareDisk, store: FirmwareStore, logReason: (reason: Reason) => void) {
+    this.#logReason = logReason;
     this.#node = node;
     this.#disk = disk;
     this.#store = store;
@@ -117,6 +120,10 @@ export class LocalFiles {
         await this.#disk.install(file, wanted, uuid);
       else if (wanted === undefined && contentFor(file, ofRivals) !== undefined)
         await this.#disk.setAside(file);
+      else continue;
+      const why = wanted === undefined ? "another VM has left it" : `it is not the newest state of ${vm}`;
+      const message = `${file.path} was renamed to ${file.path}.replaced, because ${why}.`;
+      if (found !== undefined) this.#logReason({ code: "VM_FIRMWARE_REPLACED", message, facts: { vm } });
     }
     await this.#store.setClaim({ uuid, vm, placement, files: withDigests(files, stored ?? []) });
   }

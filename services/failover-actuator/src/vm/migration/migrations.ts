@@ -6,6 +6,7 @@ import {
   type Processor,
   processorDifference,
   QuorateError,
+  type Reason,
   quotedForShell,
   type VmId,
   type VmRecord,
@@ -33,6 +34,7 @@ export interface MigrationsOptions {
   /** The value of `machines.migration_bandwidth`. */
   bandwidthMibPerS(): number | undefined;
   isEncrypted(): boolean;
+  logReason(reason: Reason): void;
   progressed(vm: VmId, progress: MigrationProgress): void;
 }
 
@@ -99,6 +101,10 @@ export class Migrations {
         relay: encryption && relay && { loopback: encryption.loopback, port: relay.port },
         bandwidthMibPerS: limit,
         copiesBootFiles,
+        onUndefined: () => {
+          const message = `libvirt's definition of ${vm} was removed here, because the VM was migrated to node ${to}.`;
+          this.#options.logReason({ code: "VM_DEFINITION_TAKEN_OVER", message, facts: { vm } });
+        },
       });
     } catch (error) {
       throw withRelayFailure(error, relay?.failure() ?? "");

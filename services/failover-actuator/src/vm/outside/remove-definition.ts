@@ -1,11 +1,19 @@
-import { printable, QuorateError, undefineCommand } from "@quorate/contracts";
-import type { Hypervisor } from "@quorate/host";
+import { printable, QuorateError, type Reason, undefineCommand } from "@quorate/contracts";
+import { type Hypervisor, uuidOf } from "@quorate/host";
+
+interface Deps {
+  readonly hypervisor: Pick<Hypervisor, "domains" | "undefine">;
+  logReason(reason: Reason): void;
+}
 
 /** Removes libvirt's definition of a VM that has just become managed. Returns a warning if it stays. */
-export async function removeDefinition(hypervisor: Pick<Hypervisor, "domains" | "undefine">, vm: string) {
+export async function removeDefinition({ hypervisor, logReason }: Deps, vm: string, xml: string) {
   try {
     const domain = (await hypervisor.domains()).find(({ name, persistent }) => name === vm && persistent);
-    if (domain !== undefined) await hypervisor.undefine(domain.uuid);
+    if (domain?.uuid !== uuidOf(xml)) return [];
+    await hypervisor.undefine(domain.uuid);
+    const message = `libvirt's definition of ${vm} was removed, because the cluster has stored it.`;
+    logReason({ code: "VM_DEFINITION_TAKEN_OVER", message, facts: { vm } });
     return [];
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;

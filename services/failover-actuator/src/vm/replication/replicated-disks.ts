@@ -100,7 +100,16 @@ export class ReplicatedDisks {
     });
     this.#switches = new DiskSwitches({
       hasStarted: (replication) => this.hasStarted(this.vmOf(replication) ?? ""),
-      switchDisks: async (record) => switchDisks(this.domain(this.#uuidOf(record)), record),
+      switchDisks: async (record) =>
+        switchDisks(this.domain(this.#uuidOf(record)), record, () =>
+          this.#logReason(
+            {
+              code: "DISKS_SWITCHING",
+              message: "It is being paused for the switch to its replicated disks.",
+            },
+            record.id,
+          ),
+        ),
       onReason: (reason, replication) => this.#logReason(reason, replication),
       logFailure: options.logFailure,
     });

@@ -46,7 +46,7 @@ interface Later {
 export function createHostParts(
   { context, bus, drivers, logger }: Pick<VmSubsystemOptions, "context" | "bus" | "drivers" | "logger">,
   { settings, gate, store }: { settings: VmsSettings; gate: VmGate; store: RecordStore },
-  { config, otherNodes, logFailure }: Pick<Basics, "config" | "otherNodes" | "logFailure">,
+  { config, otherNodes, logFailure, logReason }: Basics,
   later: () => Later,
 ): HostParts {
   const node = context.nodeId;
@@ -95,6 +95,7 @@ export function createHostParts(
     hypervisor,
     definitions,
     tunnels,
+    logReason,
     targetOf: (target) => later().networks.migrationTarget(target),
     reportOf: (target) => later().vmLoop.cluster.reports[target],
     recordOf: (vm) => later().vmLoop.host.vms[vm]?.record ?? null,

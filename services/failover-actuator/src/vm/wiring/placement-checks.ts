@@ -45,6 +45,7 @@ export function createPlacementChecks(
     vmLoop,
     config,
     stateDir: context.stateDir,
+    logReason,
     unsavedUntil: firmwareUnsavedUntil,
     disk: drivers.firmwareDisk(),
     definitions: () => offers.firmware,
