@@ -59,7 +59,9 @@ export const CASES: Record<string, () => boolean> = {
     return isUntouched(bench) && reported(bench) === "";
   },
   "a placed instance whose UUID is not known keeps its placement": () => {
-    const bench = see(running(), UNKNOWN);
+    const bench = running();
+    bench.held.add("reset-storage");
+    see(bench, UNKNOWN);
     return isUntouched(bench) && bench.reports.at(-1)?.copies[0]?.confirmed === true;
   },
   "a second instance is destroyed, and the log says why": () => {
@@ -90,6 +92,8 @@ export const CASES: Record<string, () => boolean> = {
   "a released VM may be migrated away": () => {
     const bench = new HostBench([HANDED_BACK], 2);
     bench.open = [{ vm: "a", network: true, storage: true, remainingUs: 700_000 }];
+    // A cancellation that succeeds without an effect would be repeated without end.
+    bench.failing.add("cancel-migration");
     ordered([run()], SAME, bench);
     for (const state of ["migrating", "moved-out"] as const) see(bench, { ...SAME, state });
     return isUntouched(bench);
