@@ -18,7 +18,9 @@ export function endEarlierArrivals(state: VmHostState, seen: readonly SeenInstan
   for (const { vm } of state.savedArrivals) {
     const facts = state.vms[vm];
     if (facts?.instance == null) continue;
-    const isTarget = seen.some((each) => each.vm === vm && each.state.startsWith("incoming"));
+    const isTarget = seen.some(
+      (each) => each.vm === vm && each.identity === undefined && each.state.startsWith("incoming"),
+    );
     facts.instance = isTarget ? { ...facts.instance, state: "ended" } : null;
   }
 }

@@ -16,6 +16,15 @@ const INTERRUPTED = [seedsOf("maintenance-interrupted", 8)];
 
 /** The guards of unmanaged domains, holds, releases, edits, rolling reboots and shutdowns. */
 export const TOOL_GUARDS = guards({
+  "unmanaged-source-is-left-alone": {
+    rule: "The source of another program's live migration is not removed like that of a managed VM.",
+    edits: edit(
+      "packages/core-vm/src/agent/unmanaged.ts",
+      "else if (domain.identity === undefined",
+      'else if (domain.state === "moved-out" || domain.identity === undefined',
+    ),
+    attempts: UNMANAGED,
+  },
   "hold-boots-no-guest": {
     rule: "A placement for a hold never boots the guest.",
     edits: edit(INSTANCES, "(ordered.hold ?? record.hold)?.id", "undefined"),

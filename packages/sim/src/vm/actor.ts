@@ -2,6 +2,8 @@ import { drainLeftMs, type NodeId, type PlacementName, type VmAssignment } from 
 import {
   type Departure,
   desiredOf,
+  identityOf,
+  type SeenInstance,
   VmsLoop,
   type VmsSettings,
   type VmsDeps,
@@ -210,13 +212,25 @@ export class VmActor {
       for (const vm of Object.keys(outcome.ends ?? {}))
         if (this.hypervisor.kernel.ends.get(vm)?.isByTool === true)
           this.world.commandChecker?.noteToolStop(vm);
-      answer(outcome);
+      answer({ ...outcome, copies: outcome.copies.map((seen) => this.identified(seen)) });
     };
     const execute = () =>
       executeVmStep(this.actuator, this.hypervisor, step, isFirstListing, this.actuator.asInput(take));
     if (step.kind !== "start-copy" || this.domains === null) return execute();
     if (step.record.started?.hold === undefined) return this.toolStarts.whenDecided(step.vm, execute);
     this.domains.prepareHold(step.vm, (isReady) => (isReady ? execute() : answer(failed("MACHINE_BUSY"))));
+  }
+
+  /** As in the real driver. A name has one UUID here, which each of its definitions therefore proves. */
+  private identified(seen: SeenInstance): SeenInstance {
+    const { loop, hypervisor } = this;
+    const known = identityOf(loop.host, seen.vm, loop.inventory.recordOf(seen.vm));
+    if (known === null) return { ...seen, identity: "unknown" };
+    if (known.definitions.length > 0) return seen;
+    if (known.isComplete) return { ...seen, identity: "other" };
+    return hypervisor.kernel.instances.get(seen.vm)?.isPlain === true
+      ? { ...seen, identity: "unknown" }
+      : seen;
   }
 
   private checkAssignment(assignment: VmAssignment): void {
