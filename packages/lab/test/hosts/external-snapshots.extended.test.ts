@@ -53,7 +53,7 @@ describe.runIf(process.arch === "x64")("external snapshots in a shared_mount, on
   it("waits for a host that has died before it could report a revert, and loses no write", async () => {
     await first.run(withLayers(UNREPORTED_REVERT), LIMIT);
     await cutPower();
-    await expect.poll(() => second.run("quorate vm show layers --json"), POLL).toContain("VM_WAITS_FOR_TOOL");
+    await expect.poll(() => second.run("quorate vm show layers --json"), POLL).toContain("a libvirt tool");
     await first.boot();
     await first.run(
       withLayers("stored; is stopped; until virsh start layers; do sleep 1; done; has 8"),
