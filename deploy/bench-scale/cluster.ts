@@ -42,8 +42,8 @@ export const NBD_PORT = 20_000;
 export const RELOCATE_AFTER_MS = 3000;
 export const VM_MEMORY_MIB = 16;
 
-export function measuredNode({ role }: Case): number {
-  return role === "master" ? MASTER : MEMBER;
+export function measuredNode({ role, hosts }: Case): number {
+  return role === "master" && hosts > 1 ? MASTER : MEMBER;
 }
 
 export function isReal(cluster: Case, node: number): boolean {
@@ -71,7 +71,7 @@ export function configurationOf(cluster: Case): string {
   const oneCandidate = withoutVms.replaceAll(
     /(nodeid: (\d+)\s+prio: )\d+/g,
     (whole, head: string, id: string) =>
-      cluster.role === "master" && Number(id) !== MASTER ? `${head}0` : whole,
+      cluster.role === "master" && Number(id) !== measuredNode(cluster) ? `${head}0` : whole,
   );
   return `${oneCandidate}machines {\n${settings}${tools}${storages.join("")}}\n`;
 }

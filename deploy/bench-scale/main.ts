@@ -99,7 +99,7 @@ function readOptions() {
   const cases = values.hosts.split(",").flatMap((hosts) =>
     values.role.split(",").map(
       (role): Case => ({
-        hosts: numberOf(hosts, 3, MAX_NODES),
+        hosts: numberOf(hosts, values["all-real"] && hosts === "1" ? 1 : 3, MAX_NODES),
         role: oneOf(role, ["master", "member"]),
         vms: numberOf(values.vms, 0, 200),
         ownVms: numberOf(values["own-vms"] ?? values.vms, 0, 200),

@@ -14,7 +14,6 @@ import {
   configurationOf,
   domainXml,
   isReal,
-  MASTER,
   measuredNode,
   NBD_PORT,
   STORAGE_ADDRESS,
@@ -94,13 +93,22 @@ function nbdServer(cluster: Case): string[] {
 }
 
 /** Defines the VMs of a lab without a generator, whose cluster records would otherwise have them from the start. */
-export async function defineVms({ lab }: ScaleLab, all: readonly Vm[], ...flags: string[]): Promise<void> {
-  const directory = join(hostDir(lab.record(), MASTER), "etc/vms");
+export async function defineVms(
+  { lab, node: measured }: ScaleLab,
+  all: readonly Vm[],
+  ...flags: string[]
+): Promise<void> {
+  const directory = join(hostDir(lab.record(), measured), "etc/vms");
   mkdirSync(directory, { recursive: true });
   for (const [node, vms] of Map.groupBy(all, (vm) => vm.node)) {
     for (const vm of vms) writeFileSync(join(directory, `${vm.name}.xml`), domainXml(vm));
     const files = vms.map(({ name }) => `/etc/quorate/vms/${name}.xml`);
-    await quorate(lab, MASTER, ["vm", "define", ...files, "--node", String(node), ...flags], DEFINE_LIMIT_MS);
+    await quorate(
+      lab,
+      measured,
+      ["vm", "define", ...files, "--node", String(node), ...flags],
+      DEFINE_LIMIT_MS,
+    );
   }
 }
 

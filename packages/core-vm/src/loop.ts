@@ -252,7 +252,7 @@ export class VmsLoop {
       if (effect.kind === "step") {
         const { id } = effect;
         this.#deps.begin(effect.step, (outcome) => this.toHost({ kind: "done", id, outcome }));
-      } else this.#publishReport(effect.report, nowUs);
+      } else this.#publishReport({ records: result.state.savedRecords, ...effect.report }, nowUs);
     }
     if (result.reasons.length > 0) this.#deps.notify(result.reasons);
     this.#deps.wakeAfter("host", Math.min(result.wakeAtUs - nowUs, WAKE_LIMIT_US), this.#tickHost);

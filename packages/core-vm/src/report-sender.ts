@@ -1,4 +1,4 @@
-import type { UnchangedReport, VmReport } from "@quorate/contracts";
+import { isSameJson, type UnchangedReport, type VmReport } from "@quorate/contracts";
 import { leaseVerdict, type VmHostState } from "./agent/state.ts";
 import { silentHosts } from "./master/silent-hosts.ts";
 import type { RelocatorState } from "./master/state.ts";
@@ -24,6 +24,8 @@ export function mayAbridgeReport(host: VmHostState, relocator: RelocatorState, n
 /** Decides for one incarnation whether a report is sent whole, or only named as unchanged (ADR 71). */
 export class ReportSender {
   #text = "";
+  /** They are most of a report, and stay the same objects until they change. */
+  #records: VmReport["records"] = [];
   /** The sequence of the first report with the present content. */
   #since = 0;
   #lastBody = { sequence: 0, atUs: 0 };
@@ -32,12 +34,13 @@ export class ReportSender {
   /** Returns the message that replaces the report, or null if the report has to be sent whole. */
   abridge(report: VmReport, mayAbridge: boolean, nowUs: number): UnchangedReport | null {
     const { node, incarnation, sequence } = report;
-    const text = JSON.stringify({ ...report, sequence: 0 });
-    const isChanged = text !== this.#text;
+    const text = JSON.stringify({ ...report, sequence: 0, records: [] });
+    const isChanged = text !== this.#text || !isSameJson(report.records, this.#records);
     const isBodyDue = this.#isBodyWanted || nowUs >= this.#lastBody.atUs + BODY_EVERY_US;
     if (mayAbridge && !isChanged && !isBodyDue) return { node, incarnation, since: this.#since, sequence };
     if (isChanged) this.#since = sequence;
     this.#text = text;
+    this.#records = report.records;
     this.#lastBody = { sequence, atUs: nowUs };
     this.#isBodyWanted = false;
     return null;

@@ -9,7 +9,15 @@ import { noteBoot, takeProbe } from "./guest-health.ts";
 import { cancellationOf } from "./migration.ts";
 import { applyInstancesSeen, setGone, setInstance } from "./observe.ts";
 import type { VmOperation, VmOutcome } from "./operations.ts";
-import { ENDLESS_US, factsFor, isGateClosed, isHold, setSuspended, type VmContext } from "./state.ts";
+import {
+  ENDLESS_US,
+  factsFor,
+  isGateClosed,
+  isHold,
+  setSuspended,
+  type VmContext,
+  type VmFacts,
+} from "./state.ts";
 import { JOIN_KEY, refuseArrival, takeFenced, takeJoined } from "./storage-fence.ts";
 import { forgetWatchdogFailures } from "./watchdog.ts";
 
@@ -105,8 +113,9 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "save-records":
       context.state.savedMarks = step.marks ?? [];
       context.state.savedArrivals = step.arrivals ?? [];
+      context.state.savedRecords = [...step.records];
       for (const facts of Object.values(context.state.vms)) facts.saved = null;
-      for (const record of step.records) factsFor(context.state, record.vm).saved = record;
+      for (const record of step.records) (context.state.vms[record.vm] as VmFacts).saved = record;
       return;
     case "reset-storage": {
       const facts = factsFor(context.state, step.vm);

@@ -3,12 +3,12 @@
  * incarnation would take it for an unmanaged domain, and leave it there if the VM has been stopped or forgotten.
  */
 import type { VmInventory } from "@quorate/contracts";
-import { sortedValues } from "@quorate/core-step";
 import type { SeenInstance } from "./operations.ts";
 import type { VmHostState } from "./state.ts";
+import { activeVms } from "./idle.ts";
 
-export function arrivalsOf({ vms }: VmHostState): NonNullable<VmInventory["arrivals"]> {
-  return sortedValues(vms).flatMap(({ vm, instance, record }) =>
+export function arrivalsOf(state: VmHostState): NonNullable<VmInventory["arrivals"]> {
+  return activeVms(state).flatMap(({ vm, instance, record }) =>
     instance?.placement == null || record?.released === null ? [] : { vm, placement: instance.placement },
   );
 }

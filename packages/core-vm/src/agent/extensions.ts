@@ -3,13 +3,14 @@ import { count, type Extendable, type Extension } from "@quorate/core-step";
 import { wantedOpening } from "./gates.ts";
 import type { GateOpening } from "./operations.ts";
 import { ENDLESS_US, type VmContext, type VmHostState } from "./state.ts";
+import { activeVms } from "./idle.ts";
 
 /** The parts of the gates that are open under the lease and are meant to stay so. */
 export function extendableGates(state: VmHostState, nowUs: number): Extendable<GateOpening> | null {
   const { grant } = state;
   const openings: GateOpening[] = [];
   let openUntilUs = ENDLESS_US;
-  for (const facts of Object.values(state.vms)) {
+  for (const facts of activeVms(state)) {
     const wanted = wantedOpening(state, facts, nowUs);
     if (wanted.endless === true || facts.openUntilUs === ENDLESS_US) continue;
     const network = facts.open.network && wanted.network;

@@ -1,13 +1,5 @@
 import type { VmId, VmOrder } from "@quorate/contracts";
-import {
-  renewalOf,
-  clearFailure,
-  count,
-  orderStep,
-  sortedValues,
-  failureOf,
-  wakeAt,
-} from "@quorate/core-step";
+import { renewalOf, clearFailure, count, orderStep, failureOf, wakeAt } from "@quorate/core-step";
 import type { GateOpening, VmOperation } from "./operations.ts";
 import {
   ENDLESS_US,
@@ -26,13 +18,14 @@ import { wantsEndless } from "./protection.ts";
 import { forgetJoins } from "./storage-fence.ts";
 import { samePlacement } from "../placement.ts";
 import { mayRunUnplaced } from "./unmanaged.ts";
+import { activeVms } from "./idle.ts";
 
 /** Applies expired leases and gates before anything else, so that a host that was frozen does not act on them. */
 export function noteLapses(context: VmContext): void {
   const { state, nowUs } = context;
   const verdict = leaseVerdict(state, nowUs);
   if (verdict === "no") forgetJoins(state);
-  for (const facts of sortedValues(state.vms)) {
+  for (const facts of activeVms(state)) {
     const { vm } = facts;
     if (verdict === "no" && facts.confirmed !== null) {
       facts.confirmed = null;
@@ -160,7 +153,7 @@ export function planGates(context: VmContext): void {
   let changed = false;
   let renewedUntilUs = Number.MAX_SAFE_INTEGER;
   const renewal = state.operations["gates"];
-  for (const facts of sortedValues(state.vms)) {
+  for (const facts of activeVms(state)) {
     const { vm } = facts;
     const opening = wantedOpening(state, facts, nowUs);
     if (opening.network || opening.storage) {

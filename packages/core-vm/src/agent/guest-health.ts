@@ -16,6 +16,7 @@ import { hasStep } from "./blocked.ts";
 import type { GuestEvent, HealthFacts, ProbeResult } from "./guest-facts.ts";
 import type { VmOperation } from "./operations.ts";
 import type { VmContext, VmFacts, VmHostConfig } from "./state.ts";
+import { activeVms } from "./idle.ts";
 
 /** A booting guest is probed often, because other VMs may be waiting for it. */
 const BOOT_INTERVAL_US = 1_000_000;
@@ -57,7 +58,7 @@ export function noteBoot(context: VmContext, facts: VmFacts, how: "start" | "reb
 /** Follows the configuration, and orders the probes that are due. */
 export function planHealth(context: VmContext): void {
   const { state, nowUs } = context;
-  for (const facts of Object.values(state.vms)) {
+  for (const facts of activeVms(state)) {
     const rules = rulesOf(state.config.rules, facts.vm);
     const probe = probeOf(rules);
     const isWatched = probe !== null || readyAfterUs(state.config, rules) > 0;

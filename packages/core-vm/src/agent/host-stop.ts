@@ -15,6 +15,7 @@ import { instanceKey } from "./operations.ts";
 import { reliesOnWatchdog } from "../placement.ts";
 import { hasFailed, waitsUntil } from "@quorate/core-step";
 import { orderInterruption } from "./interrupt.ts";
+import { activeVms } from "./idle.ts";
 
 /** The process that stops this host repeats its request. If it has not done so for this long, the stop is abandoned. */
 const STOP_REQUEST_TTL_US = 10_000_000;
@@ -150,7 +151,7 @@ export function staysBehind({ leaving, orders }: VmHostState, facts: VmFacts): b
  * it stays set until the host has a lease again.
  */
 export function noteReturns({ state, nowUs }: VmContext): void {
-  const all = Object.values(state.vms);
+  const all = activeVms(state);
   const goes = state.leaving !== null && all.every((each) => !isStillHere(each) || staysBehind(state, each));
   for (const facts of all) {
     const { record, instance } = facts;

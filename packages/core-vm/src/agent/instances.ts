@@ -36,13 +36,14 @@ import { withdrawToolStart } from "./tool-starts.ts";
 import { guardOf, isGuarded, isWatchdogLost } from "./watchdog.ts";
 import { orderInterruption } from "./interrupt.ts";
 import { isNameTaken, mayRunUnplaced, reviewUnmanaged } from "./unmanaged.ts";
+import { activeVms } from "./idle.ts";
 
 /** Compares each VM's order with its instance, and orders the steps that are missing. */
 export function planInstances(context: VmContext): void {
   const { state } = context;
   reviewUnmanaged(context);
   // No instance is touched before this incarnation has inspected which ones exist.
-  const all = state.instancesSeenAtUs === null ? [] : sortedValues(state.vms);
+  const all = state.instancesSeenAtUs === null ? [] : activeVms(state);
   const mayStart = vmsThatMayStart(context);
   for (const facts of all) {
     if (facts.isQueued === true) facts.isQueued = false;
@@ -342,7 +343,7 @@ function saveRecords(context: VmContext): void {
   const arrivals = arrivalsOf(context.state);
   const differs = (left: unknown, right: unknown) =>
     left !== right && JSON.stringify(left) !== JSON.stringify(right);
-  const isDirty = Object.values(vms).some(({ saved, record }) => differs(saved, record));
+  const isDirty = activeVms(context.state).some(({ saved, record }) => differs(saved, record));
   if (!isDirty && !differs(marks, savedMarks) && !differs(arrivals, savedArrivals)) return;
   const records = sortedValues(vms).flatMap(({ record }) => record ?? []);
   const marked = marks.length === 0 ? {} : { marks: [...marks] };

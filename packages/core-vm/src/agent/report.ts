@@ -21,9 +21,10 @@ import { healthReport } from "./guest-health.ts";
 import { staysBehind } from "./host-stop.ts";
 import { isUnguarded } from "./watchdog.ts";
 import { isGated, samePlacement } from "../placement.ts";
-import { repeatUs, hasFailed, isEmpty, sortedValues, waitsUntil, wakeAt } from "@quorate/core-step";
+import { repeatUs, hasFailed, isEmpty, waitsUntil, wakeAt } from "@quorate/core-step";
 import { migrationReport } from "./migration.ts";
 import { hasDisputedDomain, mayRunUnplaced, unmanagedReports } from "./unmanaged.ts";
+import { activeVms } from "./idle.ts";
 
 const SILENT_AFTER_US = 3_000_000;
 
@@ -43,12 +44,13 @@ export function planReport(context: VmContext): void {
   state.sequence += 1;
   state.lastReport = { content, atUs: nowUs };
   wakeAt(context, nowUs + timerUs);
-  context.effects.push({ kind: "report", report: { ...content, sequence: state.sequence } });
+  const { records: _inState, ...rest } = content;
+  context.effects.push({ kind: "report", report: { ...rest, sequence: state.sequence } });
 }
 
 function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
   const { state } = context;
-  const all = sortedValues(state.vms);
+  const all = activeVms(state);
   const instances = all.map((facts) => instanceReportOf(context, facts)).filter((each) => each !== null);
   return {
     node: state.config.node,
@@ -56,7 +58,7 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
     adopted: state.adopted,
     view: state.adoptedView,
     copies: [...instances, ...unmanagedReports(state)].sort((left, right) => (left.vm < right.vm ? -1 : 1)),
-    records: all.map(({ saved }) => saved).filter((saved) => saved !== null),
+    records: state.savedRecords,
     ...(state.savedMarks.length === 0 ? {} : { marks: [...state.savedMarks] }),
     failures: all.map(({ failure }) => failure).filter((failure) => failure !== null),
     memoryMib: state.config.memoryMib,

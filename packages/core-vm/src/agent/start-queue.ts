@@ -5,15 +5,16 @@
 import type { VmId } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
 import { isToBegin, type VmContext, type VmFacts } from "./state.ts";
+import { activeVms } from "./idle.ts";
 
 /** A VM that is still being prepared keeps its place for this long. After that it no longer holds up the others. */
 const PREPARATION_US = 5_000_000;
 
 /** Returns the VMs that may start in this step, by priority. Null means that there is no limit. */
 export function vmsThatMayStart(context: VmContext): ReadonlySet<VmId> | null {
-  const { vms, config } = context.state;
+  const { config } = context.state;
   if (config.startsPerNode === undefined) return null;
-  const all = Object.values(vms);
+  const all = activeVms(context.state);
   const free = Math.max(0, config.startsPerNode - all.filter((facts) => isBooting(context, facts)).length);
   const prioOf = ({ record }: VmFacts) => record?.prio ?? 0;
   const waiting = all

@@ -231,6 +231,10 @@ export interface VmHostState extends StepLedger<VmStep> {
   assignment: VmAssignment | null;
   orders: Record<VmId, HeldOrder>;
   vms: Record<VmId, VmFacts>;
+  /** The VMs whose facts a step looks at and may modify, sorted (idle.ts). */
+  active: readonly VmId[];
+  /** The `saved` of all VMs, sorted. It stays the same list until the next save. */
+  savedRecords: VmRecord[];
   unmanagedDomains: Record<string, UnmanagedDomain>;
   /**
    * The marks of all hosts' unprotected VMs, sorted: `marks` as masters sent them, and `savedMarks` as they are on
@@ -281,8 +285,11 @@ export interface VmHostState extends StepLedger<VmStep> {
 
 export type VmHostEffect =
   | OrderedStep<VmStep>
-  /** The report is published for the master and any other listener. */
-  | { kind: "report"; report: VmReport };
+  /**
+   * The report is published for the master and any other listener, with the new state's `savedRecords`. They are not part
+   * of the effect, because every effect is recorded.
+   */
+  | { kind: "report"; report: Omit<VmReport, "records"> };
 
 /**
  * Creates the state of a new incarnation from the stored records. `incarnation` must be higher than all earlier ones on
@@ -305,6 +312,8 @@ export function createVmHostState(
     assignment: null,
     orders: {},
     vms: {},
+    active: records.map(({ vm }) => vm).sort(),
+    savedRecords: records.toSorted((left, right) => (left.vm < right.vm ? -1 : 1)),
     unmanagedDomains: {},
     marks,
     savedMarks: marks,
@@ -326,7 +335,8 @@ export function createVmHostState(
     cleanUnderTerm: null,
   };
   for (const record of records) {
-    const facts = Object.assign(factsFor(state, record.vm), { record, saved: record });
+    const facts = Object.assign(newFacts(state, record.vm), { record, saved: record });
+    state.vms[record.vm] = facts;
     if (record.unprotected !== undefined && record.unprotected.stage !== "asked")
       facts.openUntilUs = ENDLESS_US;
   }
@@ -335,9 +345,16 @@ export function createVmHostState(
   return state;
 }
 
-/** Returns the facts about a VM, and creates them if there are none yet. */
+/** Returns the facts about a VM for modification, and creates them if there are none yet. */
 export function factsFor(state: VmHostState, vm: VmId): VmFacts {
-  state.vms[vm] ??= {
+  const known = state.vms[vm];
+  if (known !== undefined && state.active.includes(vm)) return known;
+  state.active = [...state.active, vm].sort();
+  return (state.vms[vm] = known === undefined ? newFacts(state, vm) : { ...known });
+}
+
+function newFacts(state: VmHostState, vm: VmId): VmFacts {
+  return {
     vm,
     record: null,
     saved: null,
@@ -368,18 +385,20 @@ export function factsFor(state: VmHostState, vm: VmId): VmFacts {
     destroyed: false,
     movedTo: null,
   };
-  return state.vms[vm];
 }
 
 export type VmContext = StepContext<VmHostState, VmHostEffect>;
 
 /** Copies the parts that a step modifies in place. */
-export function cloneHostState(state: VmHostState): VmHostState {
+export function cloneHostState(state: VmHostState, active: readonly VmId[]): VmHostState {
+  const vms = { ...state.vms };
+  for (const vm of active) vms[vm] = { ...(vms[vm] as VmFacts) };
   return {
     ...state,
     operations: copyEach(state.operations),
     failedSteps: { ...state.failedSteps },
-    vms: copyEach(state.vms),
+    vms,
+    active,
     unmanagedDomains: { ...state.unmanagedDomains },
     orders: { ...state.orders },
     watchdog: state.watchdog === null ? null : { ...state.watchdog },

@@ -14,6 +14,7 @@ import {
 } from "@quorate/contracts";
 import { takeVmOutcome } from "./apply.ts";
 import { takeExtensions } from "./extensions.ts";
+import { setIdleVmsAside } from "./idle.ts";
 import { planInspection } from "./inspection.ts";
 import { planInstances } from "./instances.ts";
 import { noteLapses, planGates } from "./gates.ts";
@@ -40,7 +41,14 @@ import { followRunning, type RunningVm } from "./live-changes.ts";
 import { takeToolDone, takeToolStart, takeToolWait } from "./tool-starts.ts";
 import { planWatchdog } from "./watchdog.ts";
 import { FIRST_PLACEMENT, isGivenUp, shorterGuarantee, samePlacement } from "../placement.ts";
-import { type Extension, forgetOldFailures, StepContext, count, wakeAt } from "@quorate/core-step";
+import {
+  type Extension,
+  forgetOldFailures,
+  sortedKeys,
+  StepContext,
+  count,
+  wakeAt,
+} from "@quorate/core-step";
 import { retainedIncomingOrders, takeProgress } from "./migration.ts";
 import { adoptDomain, mayRunUnplaced } from "./unmanaged.ts";
 
@@ -114,7 +122,8 @@ export function stepVmHost(
   input: VmHostInput,
   nowUs: number,
 ): StepResult<VmHostState, VmHostEffect> {
-  const context: VmContext = new StepContext(cloneHostState(before), nowUs);
+  const active = isRoutine(input) ? before.active : sortedKeys(before.vms);
+  const context: VmContext = new StepContext(cloneHostState(before, active), nowUs);
   // A lease or a gate that was extended in time has not lapsed, however late the core learns of it.
   if (input.kind !== "extended") noteLapses(context);
   take(context, input);
@@ -131,7 +140,14 @@ export function stepVmHost(
   planReport(context);
   const { state } = context;
   if (state.grant === null) wakeAt(context, state.startedAtUs + state.config.tokenUs);
+  setIdleVmsAside(state, nowUs);
   return context.result();
+}
+
+/** Whether the input comes several times per token, and concerns no idle VM. */
+function isRoutine(input: VmHostInput): boolean {
+  if (input.kind === "done") return input.outcome.kind === "renewed";
+  return input.kind === "tick" || input.kind === "grant" || input.kind === "statement-unchanged";
 }
 
 function take(context: VmContext, input: VmHostInput): void {

@@ -16,6 +16,7 @@ import { instanceKey, type VmOperation, type VmOutcome } from "./operations.ts";
 import { leaseVerdict, type VmContext, type VmFacts, type VmHostState } from "./state.ts";
 import { samePlacement, usesFencingStorage } from "../placement.ts";
 import { hasDisputedDomain } from "./unmanaged.ts";
+import { activeVms } from "./idle.ts";
 
 export const JOIN_KEY = "join";
 /** The interval at which registrations are compared and repaired, for example on a path that has returned. */
@@ -68,7 +69,7 @@ export function planJoin(context: VmContext): void {
   const { state, nowUs } = context;
   const { grant } = state;
   if (grant === null || state.instancesSeenAtUs === null || leaseVerdict(state, nowUs) !== "yes") return;
-  const isNeeded = Object.values(state.vms).some((each) => each.confirmed !== null && !isJoined(state, each));
+  const isNeeded = activeVms(state).some((each) => each.confirmed !== null && !isJoined(state, each));
   const isListed = state.config.joinsStorage === true;
   const isDue = (isListed || state.hasJoinedAny === true) && !waitsUntil(context, state.joinDueUs);
   if (!isNeeded && !isDue) return;
@@ -86,13 +87,13 @@ export function planJoin(context: VmContext): void {
   state.hasJoinedAny = isListed || users.length > 0;
   // The step may take effect after this host has been fenced, so the VMs that do not write now must wait for its end.
   const writers = new Set(users.flatMap((user) => (user.mayWrite ? user.record.vm : [])));
-  for (const facts of all) if (!writers.has(facts.vm)) facts.joinedFor = null;
+  for (const facts of activeVms(state)) if (!writers.has(facts.vm)) facts.joinedFor = null;
 }
 
 /** A host without a lease may be fenced, so it registers again once it has one. */
 export function forgetJoins(state: VmHostState): void {
   state.joinDueUs = 0;
-  for (const facts of Object.values(state.vms)) facts.joinedFor = null;
+  for (const facts of activeVms(state)) facts.joinedFor = null;
   const operation = state.operations[JOIN_KEY];
   if (operation !== undefined) operation.overtaken = true;
 }

@@ -12,6 +12,7 @@ import {
   type VmFacts,
   type VmHostState,
 } from "./state.ts";
+import { activeVms } from "./idle.ts";
 
 /** The state of whichever domain has this name here, managed or not. */
 export function domainStateOf(
@@ -94,8 +95,7 @@ function isInstance(state: VmHostState, { vm, identity }: SeenInstance): boolean
 /** Finds the second instances. That takes both the VM's UUID and the master's order, for as long as the domain lives. */
 export function reviewUnmanaged(context: VmContext): void {
   const { state } = context;
-  for (const facts of Object.values(state.vms))
-    if (facts.instance?.placement === null) reprieve(state, facts);
+  for (const facts of activeVms(state)) if (facts.instance?.placement === null) reprieve(state, facts);
   for (const domain of Object.values(state.unmanagedDomains)) {
     if (domain.state === "ended") forgetOnceQuiet(context, domain);
     else if (domain.identity === undefined && isOrderedAway(state, domain.name))

@@ -1,8 +1,9 @@
 import type { VmRecord } from "@quorate/contracts";
 import { leaseVerdict, type VmFacts, type VmContext, WATCHDOG_KEY } from "./state.ts";
 import { isGated, reliesOnWatchdog, shorterGuarantee, samePlacement } from "../placement.ts";
-import { hasFailed, orderStep, sortedKeys, sortedValues, failureOf, wakeAt } from "@quorate/core-step";
+import { hasFailed, orderStep, sortedKeys, failureOf, wakeAt } from "@quorate/core-step";
 import { mayRunUnplaced } from "./unmanaged.ts";
+import { activeVms } from "./idle.ts";
 
 /**
  * The watchdog fences VMs that are not gated. It is fed only while the node lease is valid, so it resets the host after
@@ -118,7 +119,7 @@ function awaitedTimeouts({ state }: VmContext): number[] {
 export function planWatchdog(context: VmContext): void {
   const { state, nowUs } = context;
   const awaited = awaitedTimeouts(context);
-  const atRisk = sortedValues(state.vms).filter((each) => isAtRisk(context, each));
+  const atRisk = activeVms(state).filter((each) => isAtRisk(context, each));
   const names = [...atRisk.map(({ vm }) => vm), ...unmanagedAtRisk(context)];
   const isIdle = names.length === 0 && state.instancesSeenAtUs !== null;
   // When no VM relies on the watchdog, it may be fed without a lease.

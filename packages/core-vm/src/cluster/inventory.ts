@@ -1,4 +1,5 @@
 import { newestRecordOf, type NodeId, type VmId, type VmRecord, type VmReport } from "@quorate/contracts";
+import { activeVms } from "../agent/idle.ts";
 import type { VmHostState } from "../agent/state.ts";
 import type { ClusterVms, StoredRecord } from "./cluster-vms.ts";
 import { recordsByVm, withCommands } from "./newest.ts";
@@ -95,8 +96,9 @@ export class Inventory {
 
   #mergedWith(replica: Replica): Merged {
     const cluster = this.#cluster();
-    const basis: unknown[] = [indexOf(cluster).reported, cluster.desired?.vms];
-    for (const { record, saved } of Object.values(this.#host().vms)) basis.push(record, saved);
+    const host = this.#host();
+    const basis: unknown[] = [indexOf(cluster).reported, cluster.desired?.vms, host.savedRecords];
+    for (const { vm, record, saved } of activeVms(host)) if (record !== saved) basis.push(vm, record);
     if (basis.length !== this.#basis.length || basis.some((each, index) => each !== this.#basis[index])) {
       this.#basis = basis;
       this.#merged = new WeakMap();

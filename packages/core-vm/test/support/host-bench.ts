@@ -10,12 +10,12 @@ import {
   type InstanceEnd,
   createVmHostState,
   type SeenInstance,
-  stepVmHost,
   type VmHostInput,
   type VmHostState,
   type VmOutcome,
   type VmStep,
 } from "../../src/index.ts";
+import { checkedStep } from "./checked-step.ts";
 import { failed, recordOf } from "./model.ts";
 
 const TOKEN_US = 1_000_000;
@@ -68,14 +68,15 @@ export class HostBench {
   }
 
   input(input: VmHostInput): void {
-    const result = stepVmHost(this.state, input, this.nowUs);
+    const result = checkedStep(this.state, input, this.nowUs);
     this.state = result.state;
     this.wakeAtUs = result.wakeAtUs;
     this.clean = result.state.cleanUnderTerm;
     this.reasons.push(...result.reasons.map(({ code }) => code));
     this.recorded.push(...result.reasons);
     for (const effect of result.effects) {
-      if (effect.kind === "report") this.reports.push(effect.report);
+      if (effect.kind === "report")
+        this.reports.push({ records: result.state.savedRecords, ...effect.report });
       else this.steps.push(effect);
     }
   }

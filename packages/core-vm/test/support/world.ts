@@ -288,9 +288,10 @@ export class VmWorld {
       for (const reason of result.reasons) this.trace(`  ${host.node} ${reason.code} ${reason.message}`);
       for (const effect of result.effects) {
         if (effect.kind === "report") {
+          const whole = { records: result.state.savedRecords, ...effect.report };
           for (const other of this.hosts) {
             const isOld = this.released.has(host.node) || this.released.has(other.node);
-            const report = reportOf(host, effect.report, this.#clock(host), isOld);
+            const report = reportOf(host, whole, this.#clock(host), isOld);
             this.#send(host.node, other.node, () => this.#relocate(other, { kind: "report", report }));
           }
         } else this.#perform(host, effect.id, effect.step);

@@ -109,8 +109,8 @@ export async function closeWatchers({ storages, upkeep }: Watchers): Promise<voi
 
 /** The storages of all VMs in the cluster, because a host must know what it can reach before it is given a VM. */
 function storageNames(configured: readonly string[], inventory: Inventory): string[] {
-  const needed = inventory
-    .all()
-    .flatMap(({ record }) => (record.wanted === "undefined" ? [] : record.storages));
-  return [...new Set([...configured, ...needed])];
+  const names = new Set(configured);
+  for (const { record } of inventory.all())
+    if (record.wanted !== "undefined") for (const name of record.storages) names.add(name);
+  return [...names];
 }
