@@ -341,9 +341,11 @@ class RealHypervisor implements Hypervisor {
     try {
       const gated = await this.#gatedXml(name, target);
       if (gated === null) return await migrate([]);
-      const isDefined = (await this.domains()).some((each) => each.name === name && each.persistent);
-      // The persistent definition is removed here, or libvirt could start a second instance from it.
-      await withFile(gated, (path) => migrate(["--undefinesource", "--xml", path]));
+      const isDefined =
+        gated.isAdopted && (await this.domains()).some((each) => each.name === name && each.persistent);
+      // libvirt could start an adopted VM's own definition past the gates. Any other may hold an edit.
+      const undefine = gated.isAdopted ? ["--undefinesource"] : [];
+      await withFile(gated.xml, (path) => migrate([...undefine, "--xml", path]));
       if (isDefined) target.onUndefined?.();
     } catch (error) {
       if (!(error instanceof QuorateError) || error.code === "HYPERVISOR_DOWN") throw error;
@@ -359,20 +361,26 @@ class RealHypervisor implements Hypervisor {
   async #gatedXml(
     name: string,
     { copiesBootFiles, definition = "" }: MigrationTarget,
-  ): Promise<string | null> {
+  ): Promise<{ xml: string; isAdopted: boolean } | null> {
     const [live] = await this.live([name]);
     if (live === undefined) return null;
     const isOutside = isStartedOutside(parseDomain(live.xml, name));
     // The migratable XML omits the process's user if libvirt chose it.
     const command = (domain: string) => ["dumpxml", domain, "--migratable", "--security-info"];
     const xml = (await this.#runOnActive(name, command)) ?? "";
-    if (!isOutside) return xml === "" ? null : withPreparedDisks(xml, definition);
+    if (!isOutside) {
+      const changed = xml === "" ? null : withPreparedDisks(xml, definition);
+      return changed === null ? null : { xml: changed, isAdopted: false };
+    }
     const uuid = uuidOf(xml) ?? "";
     // The NICs and storage must match the stored definition, from which the target's gates are loaded.
     const resolved = await resolveDefinition(xml, name, this.resources);
     const complete = await completeDefinition(resolved, name, () => Promise.resolve(uuid));
     const prepared = prepareDefinition(withMarksOf(definition, complete), { number: vmNumber(uuid) });
-    return copiesBootFiles === true ? await this.copyBootFiles(name, prepared) : prepared;
+    return {
+      xml: copiesBootFiles === true ? await this.copyBootFiles(name, prepared) : prepared,
+      isAdopted: true,
+    };
   }
 
   async cancelMigration(name: string): Promise<void> {
