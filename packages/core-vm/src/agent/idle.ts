@@ -2,6 +2,7 @@
  * Most steps only renew the lease. They leave out the idle VMs, so that their cost hardly grows with the number of
  * stopped ones. Any other input, such as the periodic inspection, takes all VMs up again.
  */
+import { isSameJson } from "@quorate/contracts";
 import type { VmFacts, VmHostState } from "./state.ts";
 
 /** The VMs that are not known to be idle, sorted by name. All that have an instance, an order or an open gate are among them. */
@@ -19,7 +20,8 @@ function isIdle(state: VmHostState, facts: VmFacts, nowUs: number): boolean {
   const { vm, record } = facts;
   if (facts.instance !== null || state.orders[vm] !== undefined) return false;
   if (state.unmanagedDomains[vm] !== undefined) return false;
-  if (record !== facts.saved || record?.released === null || record?.unprotected !== undefined) return false;
+  if (!isSameJson(record, facts.saved) || record?.released === null || record?.unprotected !== undefined)
+    return false;
   return isClosureNoted(facts, nowUs) && !hasTraceOfRun(facts);
 }
 
