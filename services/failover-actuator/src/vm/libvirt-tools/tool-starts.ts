@@ -153,8 +153,9 @@ export class ToolStarts {
       if (result === "shut-down")
         presence.noteMerge(vm, prepared, (await hypervisor.persistentXml([uuid])).get(uuid) ?? prepared);
       if (result !== "gone") return result === "started" ? "tool" : "tool-ended";
-      const end = await poll(() => hypervisor.endOf(vm), EVENT_WAIT);
-      return end === "destroyed" || end === "saved" || end === "reverted" ? "tool-ended" : null;
+      // libvirt may report a destroy during a monitor command as another end. A failure waits for the tool's next start.
+      const hasRun = () => (hypervisor.endOf(vm) ?? "died") !== "died";
+      return (await poll(hasRun, EVENT_WAIT)) === null ? null : "tool-ended";
     };
     const nextStart = new Promise<Starter>((resolve) => {
       this.#allowed.set(vm, () => resolve("tool-ended"));
