@@ -82,7 +82,7 @@ export const VM_DECISIONS = {
   },
   VM_DEFINITION_TAKEN_OVER: {
     weight: "notable",
-    rule: "libvirt's own definition of a VM is removed once the cluster has stored it, so that libvirt cannot start a second instance.",
+    rule: "A VM's own definition in libvirt is removed once the cluster has stored it, so that libvirt cannot start a second instance.",
     otherwise:
       "A domain with another UUID would have stayed. `quorate vm release` gives the definition back.",
   },

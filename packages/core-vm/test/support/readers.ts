@@ -8,7 +8,12 @@ export const ALWAYS = (): boolean => true;
 
 /** Returns the readers of a bench's master. The bench has no agent, so all records come from the reports. */
 export function readersOf(bench: MasterBench) {
-  const host = { config: { node: 0 }, vms: {}, grant: { nodeLeaseEndUs: Infinity } } as VmHostState;
+  const host = {
+    config: { node: 0 },
+    vms: {},
+    active: [] as VmHostState["active"],
+    grant: { nodeLeaseEndUs: Infinity },
+  } as VmHostState;
   const states = { host: () => host, relocator: () => bench.state, nowUs: () => bench.nowUs };
   return {
     cluster: new ClusterReader(states),
