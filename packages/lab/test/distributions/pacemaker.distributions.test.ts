@@ -15,12 +15,18 @@ const primitive = (
   <instance_attributes id="${id}-values">${Object.entries(values)
     .map(([name, value]) => `<nvpair id="${id}-${name}" name="${name}" value="${value}"/>`)
     .join("")}</instance_attributes>
-  <operations><op id="${id}-monitor" name="monitor" interval="5s" timeout="60s"/><op id="${id}-start" name="start" interval="0" timeout="90s"/></operations>
+  <meta_attributes id="${id}-meta"><nvpair id="${id}-live" name="allow-migrate" value="${type === "VirtualDomain"}"/></meta_attributes>
+  <operations>${["migrate_to", "migrate_from"].map((name) => `<op id="${id}-${name}" name="${name}" interval="0" timeout="180s"/>`).join("")}
+  <op id="${id}-monitor" name="monitor" interval="5s" timeout="60s"/><op id="${id}-start" name="start" interval="0" timeout="90s"/></operations>
 </primitive>`;
 const RESOURCES = [
   primitive("address", "IPaddr2", { ip: "172.31.223.100", cidr_netmask: "24" }),
   ...["web1", "web2"].map((vm) =>
-    primitive(vm, "VirtualDomain", { config: `/etc/${vm}.xml`, hypervisor: "qemu:///system" }),
+    primitive(vm, "VirtualDomain", {
+      config: `/etc/${vm}.xml`,
+      hypervisor: "qemu:///system",
+      migration_transport: "tcp",
+    }),
   ),
 ];
 
@@ -47,9 +53,14 @@ describe.runIf(process.arch === "x64")("a Pacemaker cluster with two VMs and an 
 quorum {\nprovider: corosync_votequorum\n}\nnodelist {\n${nodes.join("")}}\n`;
     for (const host of bed.cluster) {
       for (const number of [1, 2])
-        await host.run(`cat > /etc/web${number}.xml`, { input: definitionOf(number) });
+        await host.run(`cat > /etc/web${number}.xml`, {
+          input: definitionOf(number).replaceAll("131072", String((number === 1 ? 512 : 128) * 1024)),
+        });
       // An idle libvirtd would exit, which would look like a restart.
-      await host.run("echo LIBVIRTD_ARGS= > /etc/default/libvirtd; systemctl restart libvirtd");
+      await host.run(`echo LIBVIRTD_ARGS= > /etc/default/libvirtd; echo 'auth_tcp = "none"' >> /etc/libvirt/libvirtd.conf
+systemctl stop libvirtd; systemctl start libvirtd-tcp.socket libvirtd`);
+      const names = bed.cluster.map(({ name, address: own }) => `${own} ${name}\n`).join("");
+      await host.run("cat >> /etc/hosts", { input: names });
       await host.run(
         "systemctl stop pacemaker corosync; rm -f /var/lib/pacemaker/cib/*; cat > /etc/corosync/corosync.conf; systemctl enable --now corosync pacemaker",
         {
@@ -128,6 +139,34 @@ crm_attribute --name stonith-enabled --update false; cibadmin --replace --scope 
     for (const host of bed.cluster) await host.run("systemctl restart quorate-gates");
     expect(await footprints()).toEqual(untouched);
     expect(await started()).toBe(3);
+  });
+
+  it("live-migrates a guest of 512 MiB twenty times beside the trial", { timeout: 1_200_000 }, async () => {
+    const runsOn = async () => {
+      const lists = await Promise.all(
+        bed.cluster.map((host) => host.run("virsh list --name --state-running")),
+      );
+      return bed.cluster.filter((_, index) => lists[index]?.includes("web1"));
+    };
+    await bed.first.run("crm_attribute --type rsc_defaults --name resource-stickiness --update 100");
+    for (let count = 1; count <= 20; count += 1) {
+      const [source = bed.first] = await runsOn();
+      const target = bed.cluster[bed.cluster.indexOf(source) + 1] ?? bed.first;
+      await bed.first.run(
+        `crm_resource --resource web1 --move --node ${target.name}; crm_resource --wait`,
+        LONG,
+      );
+      expect((await runsOn()).map(({ name }) => name)).toEqual([target.name]);
+      // Pacemaker would have restarted a VM that was killed.
+      expect(await target.run("virsh domjobinfo web1 --completed")).toContain("Incoming migration");
+      print(`Live migration ${count} went to ${target.name}.`);
+    }
+    await bed.first.run("crm_resource --resource web1 --clear");
+    for (const host of bed.cluster) {
+      const connections = (await host.run("pgrep --list-full --exact virsh")).split("\n");
+      const resident = connections.filter((line) => line.includes(" -c qemu:"));
+      expect(new Set(resident.map((line) => line.includes("--readonly")))).toEqual(new Set([true]));
+    }
   });
 
   it("hands its VMs and its address to Quorate", async () => {
