@@ -39,7 +39,7 @@ const passes = (user: number | null) => host.kernel.passesStorage(user, STORAGE)
 
 describe("a VM that was started through libvirt directly", () => {
   it("is adopted while running on request, and other unmanaged VMs keep access to the newly gated storage", async () => {
-    await until("it is seen", () => host.components.vmLoop.host.vms["vm1"]?.instance !== undefined);
+    await until("it is seen", () => host.components.vmLoop.host.unmanagedDomains["vm1"] !== undefined);
     await expect(take(1, false)).rejects.toMatchObject({
       code: "MACHINE_BUSY",
       hint: expect.stringContaining("quorate vm adopt vm1"),

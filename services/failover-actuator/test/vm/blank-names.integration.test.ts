@@ -52,7 +52,7 @@ it("an unmanaged domain with blanks in its name is reported only while all hosts
   const guest = { name: NAME, uuid: uuidOf(1), xml: definitionOf(NAME, 1), answersShutdown: true };
   host.libvirt.guests.set(NAME, { ...guest, state: "running" });
   host.libvirt.changed();
-  await until("it is seen", () => host.components.vmLoop.host.vms[NAME] !== undefined);
+  await until("it is seen", () => host.components.vmLoop.host.unmanagedDomains[NAME] !== undefined);
   expect(await reportAfter(host, [])).not.toContain(NAME);
   expect(await reportAfter(host, ["names-with-blanks"])).toContain(NAME);
   expect(await reportAfter(host, [])).not.toContain(NAME);

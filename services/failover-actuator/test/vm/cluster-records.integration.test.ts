@@ -94,7 +94,7 @@ it("an adoption whose commit has failed has an unknown outcome, because the host
   });
   slave.libvirt.changed();
   const facts = () => slave.components.vmLoop.host.vms["vm1"];
-  await until("it is seen", () => facts()?.instance != null);
+  await until("it is seen", () => "vm1" in slave.components.vmLoop.host.unmanagedDomains);
   const body = { xml, prio: null, wanted: null, running: true };
   await expect(
     slave.bus.request("failover-actuator", "machine-define", 2, body, 20_000),

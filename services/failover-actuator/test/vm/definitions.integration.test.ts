@@ -83,7 +83,7 @@ describe("a forgotten VM that is started by hand", () => {
     const uuid = uuidOf(1);
     host.libvirt.guests.set("vm1", { name: "vm1", uuid, xml: "", state: "running", answersShutdown: true });
     host.components.vmLoop.toHost({ kind: "changed" });
-    await until("it is seen", () => host.components.vmLoop.host.vms["vm1"]?.instance?.state === "running");
+    await until("it is seen", () => host.components.vmLoop.host.unmanagedDomains["vm1"]?.state === "running");
     await expect(host.define("vm1", 1)).rejects.toMatchObject({ code: "MACHINE_BUSY" });
     host.components.vmLoop.toMaster({ kind: "tick" });
     await until("the master has heard of it", () =>

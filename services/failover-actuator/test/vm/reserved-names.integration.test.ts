@@ -18,8 +18,11 @@ it("a member of Object is not taken for a VM: not in a definition, not in libvir
   }
   host.libvirt.changed();
   const { vmLoop } = host.components;
-  await until("the domains are seen", () => "other" in vmLoop.host.vms && vmLoop.master.term !== null);
-  expect(Object.keys(vmLoop.host.vms)).toEqual(["other"]);
+  await until(
+    "the domains are seen",
+    () => "other" in vmLoop.host.unmanagedDomains && vmLoop.master.term !== null,
+  );
+  expect(Object.keys(vmLoop.host.unmanagedDomains)).toEqual(["other"]);
   expect(Object.keys(Object)).toEqual([]);
 
   for (const name of ["toString", "__proto__"])
