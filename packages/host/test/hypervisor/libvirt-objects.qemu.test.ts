@@ -113,6 +113,7 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
       expect(hotpluggedDevices(live, stored)).toEqual({ names: [], ungated: [] });
       expect(followDisks(stored, live, stored)).toBeNull();
     };
+    for (const hypervisor of [source, target]) hypervisor.claim(parsed);
     await target.receive();
     await source.migrate("web1", { address: "10.77.0.2", port: 16_509, socket: null });
     await target.resume("web1");
