@@ -150,14 +150,14 @@ export class ProductLab {
     return last;
   }
 
-  /** Waits until the cluster has converged and nothing is degraded. */
-  async converged(): Promise<ConvergedCluster> {
+  /** Waits until the cluster has converged and nothing is degraded but for the `excused` codes. */
+  async converged(excused: readonly string[] = []): Promise<ConvergedCluster> {
     let found: ConvergedCluster | null = null;
     let last: (ProductStatus | null)[] = [];
     await waitUntil(
       async () => {
         last = await Promise.all(this.ids.map((id) => this.status(id)));
-        found = healthyStateOf(last, this.ids);
+        found = healthyStateOf(last, this.ids, excused);
         return found !== null;
       },
       LIMIT_MS,
@@ -181,11 +181,12 @@ export class ProductLab {
 function healthyStateOf(
   statuses: readonly (ProductStatus | null)[],
   ids: readonly number[],
+  excused: readonly string[],
 ): ConvergedCluster | null {
   // A drain is requested by the test, so it does not count as a fault.
   const faults = statuses
     .flatMap((status) => status?.degraded ?? [])
-    .filter(({ code }) => code !== "drained");
+    .filter(({ code }) => code !== "drained" && !excused.includes(code));
   if (faults.length > 0) return null;
   return convergedOf(statuses, ids);
 }

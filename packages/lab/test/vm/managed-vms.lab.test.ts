@@ -205,7 +205,7 @@ describe.runIf(process.arch === "x64")("managed VMs", () => {
     );
     end();
     expect(after?.number).toBeGreaterThan(before.number);
-    expect(ownerOf(await vmsNow(), "vm2")).toBe(host);
+    expect(ownerOf(await vmsNow(["failover_ended"]), "vm2")).toBe(host);
     await product.shell(host, "virsh blockcommit vm2 vda --active --wait --pivot");
     expect(await waitUntil(async () => (await kind(other))?.endsWith(" yes") === true, LIMIT_MS, 50)).toBe(
       true,
@@ -330,7 +330,7 @@ describe.runIf(process.arch === "x64")("managed VMs", () => {
     expect(begun?.number).toBeGreaterThan(stopped.number);
     expect(window.report().silence.icmp.longestMs).toBeLessThan(TOKEN_MS / 2);
     window.close();
-    const vms = await vmsNow();
+    const vms = await vmsNow(["failover_ended"]);
     expect([ownerOf(vms, "vm1") === master, ownerOf(vms, "vm2")]).toEqual([false, master]);
     expect((await answerOf("vm1")).run).toBe(live.run);
     const output = product.logTails();
@@ -379,8 +379,8 @@ async function plugSecondBridge(): Promise<void> {
   }
 }
 
-async function vmsNow(): Promise<ManagedVm[]> {
-  const { master } = await product.converged();
+async function vmsNow(excused: readonly string[] = []): Promise<ManagedVm[]> {
+  const { master } = await product.converged(excused);
   const vms = await guestsServe(product.lab, watchers.guests, master, LIMIT_MS);
   if (vms === null) throw new Error(`not all guests run and answer\n${product.logTails()}`);
   return vms;
