@@ -22,28 +22,22 @@ const { value } = fc.letrec((tie) => ({
   ),
 }));
 
-/** Removes undefined members, as JSON does. */
-function withoutUndefined(of: unknown): unknown {
-  if (of instanceof Map) return new Map([...of].map(([name, member]) => [name, withoutUndefined(member)]));
-  if (of instanceof Set) return of;
-  if (Array.isArray(of)) return of.map(withoutUndefined);
-  if (typeof of !== "object" || of === null) return of;
-  const members = Object.entries(of).filter(([, member]) => member !== undefined);
-  return Object.fromEntries(members.map(([name, member]) => [name, withoutUndefined(member)]));
-}
-
 describe("tagged JSON", () => {
   it("round-trips values, including those that JSON lacks", () => {
     fc.assert(
       fc.property(value, (of) => {
-        const wanted = withoutUndefined(of);
         const text = encodeTagged(of === undefined ? null : of);
         const back = decodeTagged(text);
-        expect(back).toEqual(wanted === undefined ? null : wanted);
+        expect(back).toEqual(of === undefined ? null : of);
         expect(encodeTagged(back)).toBe(text);
       }),
       { numRuns: 500 },
     );
+  });
+
+  it("keeps an undefined member, with which an input resets a field", () => {
+    const input = { record: { hold: undefined, vm: "a" } };
+    expect(decodeTagged(encodeTagged(input))).toStrictEqual(input);
   });
 
   it("rejects anything but plain data, and unknown tags", () => {

@@ -1,12 +1,11 @@
 import { createHash } from "node:crypto";
-import { isDeepStrictEqual } from "node:util";
 import type { StepResult } from "@quorate/contracts";
 import { replayTools, stepConfigStore, type ToolAnswer } from "@quorate/core-config";
 import { step } from "@quorate/core-failover";
 import { stepDomains, stepRelocator, stepReplication, stepStorageWatch, stepVmHost } from "@quorate/core-vm";
 import { stepMembership } from "@quorate/core-membership";
 import { stepQuorum } from "@quorate/core-quorum";
-import { decodeTagged, encodeTagged, type VmCore, type RecordedService } from "@quorate/runtime";
+import { encodeTagged, type VmCore, type RecordedService } from "@quorate/runtime";
 import type { ServiceRecording } from "./recording-file.ts";
 
 type Step = (state: never, input: never, nowUs: number) => StepResult<unknown, unknown>;
@@ -90,14 +89,15 @@ export function replayService({ head, segments, end }: ServiceRecording): Servic
     for (const { input, decided } of segment.steps) {
       steps += 1;
       const replayed = attempt(core, state, input as Given);
-      if (!isSame(replayed.decided, decided)) return differ("decision", input, decided, replayed.decided);
-      digest.update(encodeTagged(decided)).update("\n");
+      const text = encodeTagged(replayed.decided);
+      if (text !== encodeTagged(decided)) return differ("decision", input, decided, replayed.decided);
+      digest.update(text).update("\n");
       decisions += decisionsIn(replayed.decided);
       thrown = thrownIn(replayed.decided);
       state = replayed.state;
     }
     const wanted = segments[index + 1]?.state ?? end.state;
-    if (!isSame(state, wanted)) return differ("state", null, wanted, state);
+    if (encodeTagged(state) !== encodeTagged(wanted)) return differ("state", null, wanted, state);
   }
   return answer(null);
 }
@@ -129,16 +129,10 @@ function firstDifference(
   if (left !== null && right !== null) {
     for (const key of new Set([...left.keys(), ...right.keys()])) {
       const [one, other] = [left.get(key), right.get(key)];
-      if (!isSame(one, other)) return firstDifference(one, other, [...place, key]);
+      if (encodeTagged(one) !== encodeTagged(other)) return firstDifference(one, other, [...place, key]);
     }
   }
   return { place: place.join("."), expected, got };
-}
-
-/** A recording omits undefined members, so one that gets a value later has another position in the replay. */
-function isSame(one: unknown, other: unknown): boolean {
-  const [left, right] = [encodeTagged([one]), encodeTagged([other])];
-  return left === right || isDeepStrictEqual(decodeTagged(left), decodeTagged(right));
 }
 
 function membersOf(value: unknown): Map<string, unknown> | null {

@@ -124,7 +124,7 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     await on(2, `virsh dumpxml --inactive vm1 | ${oversized} > /tmp/big.xml && virsh define /tmp/big.xml`);
     await expect.poll(() => said(2, "virsh dumpxml --inactive vm1 | grep -c xxxx"), POLL).toBe("0");
     expect(await log()).toMatch(/was undone.*256 KiB/);
-    const replayed = await said(2, "quorate record --out /tmp/edit.gz && quorate replay /tmp/edit.gz");
+    const replayed = await on(2, "quorate record --out /tmp/edit.gz && quorate replay /tmp/edit.gz");
     expect(replayed).toMatch(/\(vm-domains\): \d+ steps, [1-9]\d* reasons?: equal/);
     await on(2, "zgrep -q VM_EDIT_UNDONE /tmp/edit.gz");
     expect(await said(2, "quorate status --json")).toContain("VM_EDIT_UNDONE");

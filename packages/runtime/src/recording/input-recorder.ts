@@ -12,7 +12,7 @@ const SEGMENT_BYTES = 700_000;
 /** While a dump is made, the recorder yields to the event loop after this many lines. */
 const WRITE_BATCH = 32;
 
-type Step = readonly [input: unknown, decided: unknown];
+type Step = readonly [input: unknown, decided: { state?: null; thrown?: string }];
 
 interface Segment<Steps = PackedList<Step>> {
   /** The state before the segment's first step. */
@@ -66,8 +66,8 @@ export class InputRecorder<State, Input> {
     try {
       const result = step();
       this.#lastState = result.state;
-      // Undefined members are not encoded. A rest pattern would cost more than many steps do.
-      this.#append(state, [input, { ...result, state: undefined }]);
+      // The member is dropped only for a dump. A rest pattern here would cost more than many steps do.
+      this.#append(state, [input, { ...result, state: null }]);
       return result;
     } catch (error) {
       this.#append(state, [input, { thrown: String(error) }]);
@@ -166,7 +166,7 @@ function* linesOf(
   let steps = 0;
   for (const segment of segments) {
     yield `{"kind":"segment","state":${encodeTagged(segment.state)}}`;
-    for (const [input, decision] of segment.steps) {
+    for (const [input, { state: _placeholder, ...decision }] of segment.steps) {
       const decided = encodeTagged(decision);
       digest.update(decided).update("\n");
       yield `{"kind":"step","input":${encodeTagged(input)},"decided":${decided}}`;

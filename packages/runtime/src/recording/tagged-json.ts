@@ -1,9 +1,9 @@
 /**
- * Encodes the cores' states and inputs as JSON, extended with Map, Set, bigint, undefined in arrays, and the numbers
+ * Encodes the cores' states and inputs as JSON, extended with Map, Set, bigint, undefined, and the numbers
  * that JSON lacks. A tag is an object whose only key is `$map`, `$set`, `$bigint`, `$number` or `$undefined`. An
  * ordinary object with a key that starts with `$` is written as `$object`. The encoding is deterministic, which replay
- * relies on to compare results. Undefined members are omitted, as in JSON. Throws TypeError for anything that is not
- * plain data.
+ * relies on to compare results. Undefined members are kept, because an input resets a field with one. Throws TypeError
+ * for anything that is not plain data.
  */
 export function encodeTagged(value: unknown): string {
   return JSON.stringify(tagged(value));
@@ -14,6 +14,8 @@ const UNDEFINED = { $undefined: true };
 /** Copies only the containers that need a tag inside. A replacer for JSON.stringify would take three times as long. */
 function tagged(value: unknown): unknown {
   switch (typeof value) {
+    case "undefined":
+      return UNDEFINED;
     case "bigint":
       return { $bigint: value.toString() };
     case "number":
@@ -34,7 +36,7 @@ function taggedList(items: readonly unknown[]): readonly unknown[] {
   let copy: unknown[] | undefined;
   for (let index = 0; index < items.length; index++) {
     const item = items[index];
-    const written = item === undefined ? UNDEFINED : tagged(item);
+    const written = tagged(item);
     if (written === item) continue;
     copy ??= [...items];
     copy[index] = written;
