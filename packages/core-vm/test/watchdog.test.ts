@@ -1,6 +1,7 @@
 import type { NodeId, VmOrder, VmRecord } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
+import { createVmHostState } from "../src/index.ts";
 import { HostBench, OURS, recordAt } from "./support/host-bench.ts";
 import { instance, MasterBench, OLD, record, SETTLE_US, TOKEN_US } from "./support/master-bench.ts";
 
@@ -197,6 +198,23 @@ describe("the watchdog that an earlier incarnation left armed", () => {
     bench.run(WATCHDOG_US);
     expect(watchdog(bench)).toContain("feed-watchdog");
     expect(watchdog(bench)).not.toContain("disarm-watchdog");
+  });
+
+  it.each([
+    ["is disarmed beside an unmanaged domain if no record was lost", null, true],
+    ["stays armed for it if an incarnation in between has lost the records", WATCHDOG_US, false],
+  ])("%s", (_, armedUs, isDisarmed) => {
+    const first = new HostBench([], 1, WATCHDOG_US);
+    const bench = left([]);
+    first.armedUs = armedUs;
+    for (const each of [first, bench]) each.copies = [{ vm: "b", state: "running", identity: "unknown" }];
+    first.run(1_200_000);
+    first.assign([order({ gated: false })]);
+    first.run(500_000);
+    const stored = first.done.findLast((step) => step.kind === "save-records") ?? { records: [] };
+    bench.state = createVmHostState(bench.state.config, stored, 2, bench.nowUs);
+    bench.run(2_000_000);
+    expect(watchdog(bench).includes("disarm-watchdog")).toBe(isDisarmed);
   });
 
   it("continues to be fed if it cannot be disarmed", () => {

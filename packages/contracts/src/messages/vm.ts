@@ -223,6 +223,8 @@ export const VmInventoryFileSchema = z.object({
   forgotten: z.array(VmRecordSchema).optional(),
   /** The targets of live migrations that have no record yet. Older versions drop this. */
   arrivals: z.array(z.object({ vm: VmIdSchema, placement: PlacementNameSchema })).optional(),
+  /** Every VM that relies on the armed watchdog has a record in this file. Older versions drop this. */
+  coversWatchdog: z.boolean().optional(),
 });
 export type VmInventory = z.infer<typeof VmInventoryFileSchema>;
 /** The file `life.state`, which counts the incarnations of the failover-actuator. */
@@ -402,6 +404,8 @@ export const VmReportSchema = z.object({
   leftovers: z.array(LeftoverSchema).optional(),
   /** The running domains that Quorate did not start and that have writable disks, sorted by name. */
   unmanaged: z.array(UnmanagedDisksSchema).optional(),
+  /** The running domains that have only the name of a managed VM, and so are not among the instances. */
+  namesakes: z.array(z.string()).optional(),
   /** The last `unmanaged` of each host that has fallen silent. */
   unmanagedElsewhere: z
     .array(z.object({ node: NodeIdSchema, domains: z.array(UnmanagedDisksSchema) }))

@@ -100,6 +100,8 @@ function planVm(
   if (samePlacement(facts.confirmed, order.placement)) resetActive(context, facts);
   if (order.kind === "run")
     return planRun(context, facts, order, { notBeforeUs: held.notBeforeUs, mayStart });
+  // Retiring withdraws the confirmation, so the end of a hold must not wait for one.
+  if (order.kind === "stop" && isHold(facts)) return planStop(context, facts, order);
   if (!samePlacement(facts.confirmed, order.placement)) return;
   switch (order.kind) {
     case "incoming":
@@ -352,5 +354,6 @@ function saveRecords(context: VmContext): void {
     records,
     ...marked,
     ...(arrivals.length > 0 && { arrivals }),
+    ...(context.state.coversWatchdog && { coversWatchdog: true }),
   });
 }

@@ -21,9 +21,9 @@ import { healthReport } from "./guest-health.ts";
 import { staysBehind } from "./host-stop.ts";
 import { isUnguarded } from "./watchdog.ts";
 import { isGated, samePlacement } from "../placement.ts";
-import { repeatUs, hasFailed, isEmpty, waitsUntil, wakeAt } from "@quorate/core-step";
+import { repeatUs, hasFailed, isEmpty, sortedKeys, waitsUntil, wakeAt } from "@quorate/core-step";
 import { migrationReport } from "./migration.ts";
-import { hasDisputedDomain, mayRunUnplaced, unmanagedReports } from "./unmanaged.ts";
+import { hasDisputedDomain, isNameTaken, mayRunUnplaced, unmanagedReports } from "./unmanaged.ts";
 import { activeVms } from "./idle.ts";
 
 const SILENT_AFTER_US = 3_000_000;
@@ -52,6 +52,7 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
   const { state } = context;
   const all = activeVms(state);
   const instances = all.map((facts) => instanceReportOf(context, facts)).filter((each) => each !== null);
+  const namesakes = sortedKeys(state.unmanagedDomains).filter((name) => isNameTaken(state, name));
   return {
     node: state.config.node,
     incarnation: state.incarnation,
@@ -67,6 +68,7 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
     ...(state.network.gone.length === 0 ? {} : { networkGone: [...state.network.gone] }),
     ...(state.network.used.length === 0 ? {} : { bridges: [...state.network.used] }),
     ...(state.unmanaged?.length ? { unmanaged: [...state.unmanaged] } : {}),
+    ...(namesakes.length > 0 && { namesakes }),
     watchdogUs: state.config.watchdogUs,
     ...(isHypervisorSilent(context) ? { hypervisorSilent: true } : {}),
     ...(state.leaving === null ? {} : { leaving: true }),

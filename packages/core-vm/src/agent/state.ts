@@ -271,7 +271,9 @@ export interface VmHostState extends StepLedger<VmStep> {
   /** Whether this incarnation has checked for a watchdog that an earlier one left armed. */
   watchdogChecked: boolean;
   /** The armed watchdog that this incarnation holds. */
-  watchdog: { timeoutUs: number; fedAtUs: number; isAdopted: boolean } | null;
+  watchdog: { timeoutUs: number; fedAtUs: number } | null;
+  /** No record has been lost since the watchdog was armed. This is stored with the records, and so is lost with them. */
+  coversWatchdog: boolean;
   /** The watchdog is armed and not being fed. The flag ensures that this is recorded only once. */
   starving: boolean;
   sequence: number;
@@ -297,7 +299,7 @@ export type VmHostEffect =
  */
 export function createVmHostState(
   config: VmHostConfig,
-  { records, marks = [], arrivals = [] }: Readonly<VmInventory>,
+  { records, marks = [], arrivals = [], coversWatchdog = false }: Readonly<VmInventory>,
   incarnation: number,
   nowUs: number,
 ): VmHostState {
@@ -328,6 +330,7 @@ export function createVmHostState(
     leaving: null,
     watchdogChecked: false,
     watchdog: null,
+    coversWatchdog,
     starving: false,
     ...emptyStepLedger(),
     sequence: 0,

@@ -90,9 +90,9 @@ function isAtRisk({ state }: VmContext, { record, saved, instance }: VmFacts): b
   return [record, saved].some((each) => each !== null && each.released === null && reliesOnWatchdog(each));
 }
 
-/** Any unmanaged domain may be a VM whose record was lost, but can rely only on a watchdog that an earlier incarnation armed. */
+/** Any unmanaged domain may be a VM whose record was lost, but can rely only on a watchdog that was armed before that loss. */
 function unmanagedAtRisk({ state }: VmContext): string[] {
-  if (state.watchdogChecked && state.watchdog?.isAdopted !== true) return [];
+  if (state.coversWatchdog || (state.watchdogChecked && state.watchdog === null)) return [];
   return sortedKeys(state.unmanagedDomains).filter(
     (name) => mayRunUnplaced(state, name) && state.vms[name]?.record == null,
   );

@@ -8,6 +8,7 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import { repeatUs, wakeAt } from "@quorate/core-step";
+import { samePlacement } from "../placement.ts";
 import { ordersByHost } from "./orders.ts";
 import { answered, instanceAt, isLeaving } from "./queries.ts";
 import type { RelocatorContext, SentAssignment, SentPlacement } from "./state.ts";
@@ -96,7 +97,11 @@ function givenBy(
   }
   for (const order of orders) {
     if (order.kind === "destroy") continue;
-    given[order.vm] = { placement: order.placement, withdrawnBy: null };
+    const before = given[order.vm];
+    const wasStopped =
+      order.kind === "stop" ||
+      (before?.wasStopped === true && samePlacement(before.placement, order.placement));
+    given[order.vm] = { placement: order.placement, withdrawnBy: null, wasStopped };
   }
   return given;
 }

@@ -143,6 +143,8 @@ export function isOwned(entry: VmEntry): entry is OwnedEntry {
 export interface SentPlacement {
   placement: PlacementName;
   withdrawnBy: number | null;
+  /** The host has been ordered to stop its instance. A later order may come too late to prevent that. */
+  wasStopped: boolean;
 }
 
 /** The last assignment that was sent to a host. */

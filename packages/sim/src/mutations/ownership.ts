@@ -77,7 +77,7 @@ export const OWNERSHIP_GUARDS = guards({
   },
   "no-watchdog-for-unmanaged": {
     rule: "An unmanaged domain keeps only an earlier incarnation's watchdog armed.",
-    edits: edit(`${AGENT}/watchdog.ts`, "state.watchdog?.isAdopted !== true", "state.watchdog === null"),
+    edits: edit(`${AGENT}/watchdog.ts`, "state.coversWatchdog || ", ""),
     attempts,
   },
 });

@@ -94,12 +94,13 @@ export class RecordStore {
   }
 
   /** The write is durable when it resolves. Throws QuorateError DISK_FULL. */
-  async writeRecords({ records, marks, arrivals }: VmInventory): Promise<void> {
+  async writeRecords({ records, marks, arrivals, coversWatchdog }: VmInventory): Promise<void> {
     const forgotten = records.filter(isForgottenWithBlanks);
     await writeStateFile(join(this.#directory, "records.state"), {
       records: records.filter((record) => !isForgottenWithBlanks(record)),
       ...(marks && { marks }),
       ...(arrivals && { arrivals }),
+      ...(coversWatchdog === true && { coversWatchdog }),
       ...(forgotten.length === 0 ? {} : { forgotten }),
     });
   }
