@@ -54,5 +54,6 @@ export type * from "./vm/domain-table.ts";
 export * from "./vm/libvirt-tools.ts";
 export * from "./vm/migration.ts";
 export * from "./vm/names.ts";
+export * from "./vm/other-domains.ts";
 export { lostParts } from "./vm/lost-parts.ts";
 export * from "./maintenance.ts";

@@ -241,6 +241,21 @@ describe("the master, when a host is being stopped", () => {
     expect(master.state.masterState?.table["a"]?.state.name).toBe("placed");
   });
 
+  it("forecasts the end of domains that are no instances, and tells them from the managed VMs", () => {
+    const host = running();
+    host.copies = [{ vm: "a", state: "running", identity: "other" }];
+    host.input({ kind: "changed" });
+    host.run(500_000);
+    const master = withRunningVm();
+    const change = { namesakes: host.reports.at(-1)?.namesakes, unmanaged: [{ domain: "Büro" }] };
+    master.hosts.set(3, { copies: [], records: [], change });
+    master.advance([1, 2, 3]);
+    expect(planDrain(master.state, 3, master.nowUs)?.leaving).toMatchObject([
+      { vm: "Büro", how: "stop" },
+      { vm: "a (unmanaged)", how: "stop" },
+    ]);
+  });
+
   it("cancels a migration whose target is being stopped too, and first has the source keep the VM", () => {
     const master = withRunningVm();
     stop(master, 2);

@@ -29,7 +29,7 @@ export { restoreBootFiles } from "./hypervisor/boot-files.ts";
 // Persistent domains for libvirt's own tools.
 export { DomainReader } from "./domain-table/domain-reader.ts";
 export { hasSavedState, readDomainStamps } from "./domain-table/domain-stamps.ts";
-export { xmlDigest } from "./domain-table/listed-domains.ts";
+export { definitionDigest } from "./definition/definition-digest.ts";
 export { isAsWritten } from "./definition/same-definition.ts";
 export { withImagesOf } from "./persistent/external-snapshots.ts";
 export { editToStore } from "./persistent/edits.ts";

@@ -1,4 +1,4 @@
-import type { LeavingVm, NodeId, VmId } from "@quorate/contracts";
+import { type LeavingVm, type NodeId, otherDomains, type VmId } from "@quorate/contracts";
 import { isReplicated } from "../master/disk-copies.ts";
 import { managedVms, reportOf } from "../master/queries.ts";
 import type { RelocatorContext, RelocatorState } from "../master/state.ts";
@@ -28,6 +28,7 @@ export function planDrain(
   const here = new Set([
     ...report.copies.flatMap(({ vm, state: now }) => (now === "ended" || now === "moved-out" ? [] : vm)),
     ...managed.flatMap(({ entry }) => (entry.state.owner === node ? entry.vm : [])),
+    ...otherDomains(report),
   ]);
   return {
     leaving: [...here]

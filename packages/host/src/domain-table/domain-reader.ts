@@ -1,7 +1,8 @@
 import { type DomainSelection, type DomainTable, QuorateError } from "@quorate/contracts";
 import { BackgroundJob, coalesced } from "@quorate/contracts/jobs";
 import type { Hypervisor } from "../hypervisor/hypervisor.ts";
-import { ListedDomains, xmlDigest } from "./listed-domains.ts";
+import { definitionDigest } from "../definition/definition-digest.ts";
+import { ListedDomains } from "./listed-domains.ts";
 import { LiveDomains } from "./live-domains.ts";
 
 type Queries = Pick<Hypervisor, "domains" | "persistentXml" | "live" | "liveStamp" | "onChange">;
@@ -80,13 +81,13 @@ export class DomainReader {
   /** Returns the persistent definition that the table shows, if it has this digest. */
   definitionOf(uuid: string, digest: string): string | undefined {
     const xml = this.#listed.xmlOf(uuid);
-    return xml !== undefined && xmlDigest(xml) === digest ? xml : undefined;
+    return xml !== undefined && definitionDigest(xml) === digest ? xml : undefined;
   }
 
   /** Asks libvirt whether the persistent definition still has this digest. */
   async hasDefinition(uuid: string, digest: string): Promise<boolean> {
     const xml = (await this.#hypervisor.persistentXml([uuid])).get(uuid);
-    if (xml !== undefined && xmlDigest(xml) === digest) return true;
+    if (xml !== undefined && definitionDigest(xml) === digest) return true;
     this.invalidate(uuid);
     return false;
   }

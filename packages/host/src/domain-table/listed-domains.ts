@@ -1,5 +1,5 @@
-import { hash } from "node:crypto";
 import type { ListedDomain, SeenDefinition, SeenDomain } from "@quorate/contracts";
+import { definitionDigest } from "../definition/definition-digest.ts";
 import type { Hypervisor } from "../hypervisor/hypervisor.ts";
 import { hasOwnUser } from "../persistent/persistent-definition.ts";
 import { type DomainStamps, readDomainStamps } from "./domain-stamps.ts";
@@ -8,10 +8,6 @@ interface Dump {
   readonly stamp: string | null;
   readonly xml: string;
   readonly seen: SeenDefinition;
-}
-
-export function xmlDigest(xml: string): string {
-  return hash("sha256", xml);
 }
 
 /** The table's list of domains, with the persistent definitions of the managed ones. */
@@ -79,7 +75,7 @@ export class ListedDomains {
       const isUnsaved =
         this.#doubted.get(uuid)?.wasRefused === true && (await stamps.ofDefinition(name)) === known?.stamp;
       const seen: SeenDefinition = {
-        digest: xmlDigest(xml),
+        digest: definitionDigest(xml),
         hasOwnUser: hasOwnUser(xml),
         ...(isUnsaved && { isUnsaved: stamp === null ? "unknown" : true }),
       };

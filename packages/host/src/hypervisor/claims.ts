@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/contracts";
 import { vmNumber, vmUser } from "../definition/vm-number.ts";
 import { uuidOf } from "./domain-xml.ts";
-import type { DomainIdentity, ManagedVms, ObservedVm } from "./hypervisor.ts";
+import type { DomainIdentity, LiveVm, ManagedVms, ObservedVm } from "./hypervisor.ts";
 
 interface Source {
   /** Lists the domains that have a process. */
@@ -30,6 +30,12 @@ export class Claims {
   noteStart(name: string, xml: string): void {
     const uuid = uuidOf(xml);
     if (uuid !== null) this.add({ name, uuid }, { isSeen: true });
+  }
+
+  /** Whether this domain has taken the name of a claimed one. */
+  isNamesake({ name, xml }: LiveVm): boolean {
+    const claim = this.#claims.get(name);
+    return claim !== undefined && claim.uuid !== uuidOf(xml);
   }
 
   /** Returns the UUID for a command, or null if the VM has no process. Throws if the domain of that name is not known to be ours. */

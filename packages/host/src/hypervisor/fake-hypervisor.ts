@@ -119,7 +119,9 @@ class FakeHypervisor implements Hypervisor {
     this.#assertAvailable();
     return names.flatMap((name) => {
       const guest = this.#vms.guests.get(name);
-      return guest === undefined ? [] : [{ name, xml: restoreDisks(guest.xml) }];
+      return guest === undefined || this.#claims.isNamesake(guest)
+        ? []
+        : [{ name, xml: restoreDisks(guest.xml) }];
     });
   }
 

@@ -158,7 +158,7 @@ export interface Hypervisor {
   inspect(managed?: ManagedVms): Promise<ObservedVm[]>;
   /** Names the domain that is about to be started or received as a managed VM. */
   claim(domain: DomainIdentity): void;
-  /** Returns the live XML of these VMs. Those that are not running are omitted. */
+  /** Returns the live XML of these VMs. Those that are not running are omitted, and so is one that has only the name of a claimed VM. */
   live(names: readonly string[]): Promise<LiveVm[]>;
   /**
    * Returns a cheap stamp that changes whenever the VM's live XML may have changed, or null if none is available. A

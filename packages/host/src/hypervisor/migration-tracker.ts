@@ -30,8 +30,8 @@ type JobQuery = (domains: readonly DomainProcess[]) => Promise<Map<string, Domai
  * state nor this process's own records decide the matter, because a hung QEMU would block the query.
  */
 export class MigrationTracker {
-  /** The target of each outgoing migration that this process started and that has not returned yet. */
-  readonly #ownMigrations = new Map<string, string>();
+  /** The VMs whose outgoing migration this process started, and has not returned yet. */
+  readonly #ownMigrations = new Set<string>();
   /**
    * The VMs that arrived by migration and have not been resumed since. Libvirtd forgets this when it restarts, and an
    * instance whose source may still run must never be mistaken for one that was paused here.
@@ -45,8 +45,8 @@ export class MigrationTracker {
   /** The domains that were unmanaged, and have not run since. Another program may have migrated them here. */
   #unmanaged = new Set<string>();
 
-  async track<Result>(name: string, target: string, migrate: () => Promise<Result>): Promise<Result> {
-    this.#ownMigrations.set(name, target);
+  async track<Result>(name: string, migrate: () => Promise<Result>): Promise<Result> {
+    this.#ownMigrations.add(name);
     try {
       return await migrate();
     } catch (error) {
@@ -57,10 +57,6 @@ export class MigrationTracker {
     } finally {
       this.#ownMigrations.delete(name);
     }
-  }
-
-  targetOf(name: string): string | undefined {
-    return this.#ownMigrations.get(name);
   }
 
   /** Forgets that the VM arrived by migration, and returns whether it may have. */

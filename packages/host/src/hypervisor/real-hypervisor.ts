@@ -7,14 +7,11 @@ import {
   QuorateError,
 } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
-import { completeDefinition } from "../definition/complete-definition.ts";
 import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
-import { Claims } from "./claims.ts";
-import { DOMAIN_LIST_COMMAND, parseDomainList } from "./domain-list.ts";
 import { DomainEvents } from "./domain-events.ts";
 import { domainJobsCommand, type DomainJobs, type DomainProcess, parseDomainJobs } from "./domain-states.ts";
 import type { HostResources } from "./host-resources.ts";
-import { currentJob, pingAgent, setClock, signOfBackup } from "./guest-checks.ts";
+import { pingAgent, setClock, signOfBackup } from "./guest-checks.ts";
 import type {
   DomainIdentity,
   GuestEvent,
@@ -27,37 +24,31 @@ import type {
   MigrationTarget,
   ObservedVm,
 } from "./hypervisor.ts";
-import { parseDomain } from "../definition/parse-domain.ts";
-import { isStartedOutside, prepareDefinition } from "../definition/prepare-definition.ts";
-import { domainXml, nameOfRunning, uuidOf } from "./domain-xml.ts";
+import { uuidOf } from "./domain-xml.ts";
 import { statusStampOf, STATUS_DIRECTORY, StatusDirectory } from "./status-files.ts";
 import { openVswitchBypass } from "../definition/open-vswitch.ts";
 import { hostLinks } from "../tools/host-links.ts";
 import { hasDetachedTap, replugTaps } from "./replug.ts";
-import { vmNumber } from "../definition/vm-number.ts";
 import { MigrationTracker, observed } from "./migration-tracker.ts";
 import { createRealResources } from "./real-resources.ts";
-import { resolveDefinition } from "../definition/resolve-definition.ts";
-import { restoreDisks, withMarksOf } from "../storage/kinds.ts";
-import { withPreparedDisks } from "../definition/hotplugged-disks.ts";
 import { StartPreparation } from "./start-preparation.ts";
-import { queryActive, queryStates } from "./state-query.ts";
+import { queryStates } from "./state-query.ts";
 import { isTestDomain } from "./test-domains.ts";
 import { withFile } from "./with-file.ts";
-import { VirshSession } from "./virsh-session.ts";
-import {
-  type DomainCommand,
-  isAmbiguousName,
-  linesOf,
-  SYSTEM_URI,
-  virsh,
-  type VirshOptions,
-  virshOfDomain,
-} from "./virsh.ts";
+import { linesOf, SYSTEM_URI, virsh } from "./virsh.ts";
 import { MacAnnouncements } from "./mac-announcements.ts";
-import { resetStalledMigrations } from "./migration-connections.ts";
-import { migrationFlags, migrationRefused, parseMigrationProgress } from "./migration-job.ts";
 import { isInContainer } from "../tools/host-mounts.ts";
+import { JOBS_TIMEOUT_MS, LibvirtClient } from "./libvirt-client.ts";
+import {
+  listDefinitions,
+  listDomains,
+  listSnapshots,
+  liveDomains,
+  persistentXml,
+  renamePersistent,
+  setAutostart,
+} from "./known-domains.ts";
+import { OutgoingMigrations } from "./outgoing-migrations.ts";
 
 export interface RealHypervisorOptions {
   readonly uri: string;
@@ -68,17 +59,12 @@ export interface RealHypervisorOptions {
 }
 
 const DEFAULT_TIMEOUT_MS = 10_000;
-/** A single hung QEMU can block libvirt's reply to the job query. */
-const JOBS_TIMEOUT_MS = 3_000;
 const START_TIMEOUT_MS = 60_000;
 /** Libvirt itself gives up on a process that does not die after 15 s (SIGTERM, then SIGKILL). */
 const DESTROY_TIMEOUT_MS = 40_000;
 const WARM_UP_TIMEOUT_MS = 120_000;
-/** The longest timer that Node supports. The caller cancels a migration that makes no progress. */
-const MIGRATE_TIMEOUT_MS = 2 ** 31 - 1;
 /** A guest that is still booting ignores the power button, so the request is repeated. */
 const PRESS_AGAIN_MS = 5000;
-const OUTGOING_MIGRATION = "Outgoing migration";
 
 /**
  * Drives libvirt through virsh: one process per command (20 to 35 ms), plus two long-lived read-only ones, for events and
@@ -92,16 +78,9 @@ class RealHypervisor implements Hypervisor {
   readonly resources: HostResources;
   readonly #context: HostContext;
   readonly #uri: string;
-  readonly #timeoutMs: number;
+  readonly #libvirt: LibvirtClient;
+  readonly #outgoing: OutgoingMigrations;
   readonly #events: DomainEvents;
-  readonly #reading: VirshOptions;
-  readonly #session: VirshSession;
-  /** For announcements and XML with passwords. It connects only once it is used. */
-  readonly #fullSession: VirshSession;
-  readonly #claims = new Claims({
-    active: () => queryActive(this.#session),
-    liveXml: async (uuid) => (await domainXml(this.#session, [uuid]))[0],
-  });
   readonly #announcements: MacAnnouncements;
   readonly #migrations = new MigrationTracker();
   readonly #statusDirectory: string;
@@ -112,14 +91,12 @@ class RealHypervisor implements Hypervisor {
     this.#statusDirectory = statusDirectory ?? STATUS_DIRECTORY;
     this.#context = context;
     this.#uri = uri;
-    this.#timeoutMs = timeoutMs ?? DEFAULT_TIMEOUT_MS;
+    this.#libvirt = new LibvirtClient(context, { uri, timeoutMs: timeoutMs ?? DEFAULT_TIMEOUT_MS });
     this.#preparation = new StartPreparation(context);
-    this.#reading = { ...this.#options(), readOnly: {} };
-    this.#events = new DomainEvents(context, this.#reading);
-    this.resources = createRealResources(context, this.#options());
-    this.#session = new VirshSession(context, this.#reading);
-    this.#fullSession = new VirshSession(context, this.#options());
-    this.#announcements = new MacAnnouncements(this.#options(), this.#fullSession);
+    this.#events = new DomainEvents(context, this.#libvirt.reading);
+    this.resources = createRealResources(context, this.#libvirt.options());
+    this.#outgoing = new OutgoingMigrations(this.#libvirt, this.#migrations, this.resources);
+    this.#announcements = new MacAnnouncements(this.#libvirt.options(), this.#libvirt.fullSession);
   }
 
   /**
@@ -137,7 +114,7 @@ class RealHypervisor implements Hypervisor {
   }
 
   async inspect(managed?: ManagedVms): Promise<ObservedVm[]> {
-    const all = await queryStates(this.#session);
+    const all = await queryStates(this.#libvirt.session);
     const states = all.filter(({ name }) => !isTestDomain(name) || managed?.(name) != null);
     const seen =
       managed === undefined ? states.map((each) => observed(each)) : await this.#classify(states, managed);
@@ -146,7 +123,7 @@ class RealHypervisor implements Hypervisor {
   }
 
   async #classify(states: readonly DomainProcess[], managed: ManagedVms): Promise<ObservedVm[]> {
-    const others = await this.#claims.identify(
+    const others = await this.#libvirt.claims.identify(
       states.map(({ name }) => name),
       managed,
     );
@@ -156,73 +133,51 @@ class RealHypervisor implements Hypervisor {
   }
 
   claim(domain: DomainIdentity): void {
-    this.#claims.add(domain);
+    this.#libvirt.claims.add(domain);
   }
 
-  async live(names: readonly string[]): Promise<LiveVm[]> {
-    const active = names.some(isAmbiguousName) ? await queryActive(this.#session) : [];
-    const running = names.flatMap((name) =>
-      isAmbiguousName(name) ? (active.find((each) => each.name === name)?.uuid ?? []) : name,
-    );
-    const found = await domainXml(this.#session, running);
-    return found.flatMap((xml) => {
-      const name = nameOfRunning(xml);
-      return name === null ? [] : [{ name, xml: restoreDisks(xml) }];
-    });
+  live(names: readonly string[]): Promise<LiveVm[]> {
+    return liveDomains(this.#libvirt, names);
   }
 
   async liveStamp(name: string): Promise<string | null> {
     return statusStampOf(this.#statusDirectory, name);
   }
 
-  async definitions(): Promise<KnownDomain[]> {
-    const domains = await this.domains();
-    const texts = await this.persistentXml(domains.map(({ uuid }) => uuid));
-    return domains.flatMap((domain) => {
-      const xml = texts.get(domain.uuid);
-      return xml === undefined ? [] : { ...domain, xml };
-    });
+  definitions(): Promise<KnownDomain[]> {
+    return listDefinitions(this.#libvirt);
   }
 
-  async domains(): Promise<ListedDomain[]> {
-    const all = parseDomainList(await this.#read([DOMAIN_LIST_COMMAND]));
-    return all.filter(({ name, persistent }) => persistent || !isTestDomain(name));
+  domains(): Promise<ListedDomain[]> {
+    return listDomains(this.#libvirt);
   }
 
-  async persistentXml(uuids: readonly string[]): Promise<Map<string, string>> {
-    const found = await domainXml(this.#fullSession, uuids, "--inactive --security-info");
-    return new Map(found.map((xml) => [uuidOf(xml) ?? "", xml]));
+  persistentXml(uuids: readonly string[]): Promise<Map<string, string>> {
+    return persistentXml(this.#libvirt, uuids);
   }
 
   async undefine(uuid: string): Promise<void> {
-    await this.#virsh(["undefine", uuid, ...KEEP_FIRMWARE_STATE]);
+    await this.#libvirt.virsh(["undefine", uuid, ...KEEP_FIRMWARE_STATE]);
   }
 
-  async snapshots(name: string): Promise<string[]> {
-    const domain = (await queryActive(this.#session)).find((each) => each.name === name);
-    if (domain === undefined) return [];
-    const list = (uuid: string) => ["snapshot-list", uuid, "--name"];
-    return linesOf((await virshOfDomain(this.#context, this.#reading, domain.uuid, list)) ?? "");
+  snapshots(name: string): Promise<string[]> {
+    return listSnapshots(this.#libvirt, name);
   }
 
   async autostarting(): Promise<string[]> {
-    return linesOf(await this.#read(["list", "--all", "--autostart", "--name"]));
+    return linesOf(await this.#libvirt.read(["list", "--all", "--autostart", "--name"]));
   }
 
-  async setAutostart({ name, uuid }: DomainIdentity, isOn: boolean): Promise<void> {
-    const domain = (await this.domains()).find((each) => each.uuid === uuid.toLowerCase());
-    if (domain?.name === name && domain.autostart !== isOn)
-      await this.#virsh(["autostart", ...(isOn ? [] : ["--disable"]), uuid]);
+  setAutostart(domain: DomainIdentity, isOn: boolean): Promise<void> {
+    return setAutostart(this.#libvirt, domain, isOn);
   }
 
-  async renamePersistent(uuid: string, name: string): Promise<void> {
-    const persistent = linesOf(await this.#read(["list", "--inactive", "--uuid", "--name"]));
-    const [, old] = persistent.find((line) => line.startsWith(uuid.toLowerCase()))?.split(/\s+(.*)/, 2) ?? [];
-    if (old !== undefined && old !== name) await this.#virsh(["domrename", uuid, "--new-name", name]);
+  renamePersistent(uuid: string, name: string): Promise<void> {
+    return renamePersistent(this.#libvirt, uuid, name);
   }
 
   async capacity(): Promise<HostCapacity> {
-    const text = await this.#read(["nodeinfo"]);
+    const text = await this.#libvirt.read(["nodeinfo"]);
     const vcpus = Number(/^CPU\(s\):\s+(\d+)/m.exec(text)?.[1]);
     const memoryKib = Number(/^Memory size:\s+(\d+)/m.exec(text)?.[1]);
     if (vcpus > 0 && memoryKib > 0) return { vcpus, memoryMib: Math.floor(memoryKib / 1024) };
@@ -238,7 +193,7 @@ class RealHypervisor implements Hypervisor {
    * disk.
    */
   async warmUp(): Promise<void> {
-    await this.#virsh(["domcapabilities"], WARM_UP_TIMEOUT_MS);
+    await this.#libvirt.virsh(["domcapabilities"], WARM_UP_TIMEOUT_MS);
   }
 
   copyBootFiles(name: string, xml: string): Promise<string> {
@@ -248,9 +203,9 @@ class RealHypervisor implements Hypervisor {
   async start(name: string, xml: string, { paused = false } = {}): Promise<void> {
     await this.#preparation.prepare();
     await withFile(xml, (path) =>
-      this.#virsh(["create", path, ...(paused ? ["--paused"] : [])], START_TIMEOUT_MS),
+      this.#libvirt.virsh(["create", path, ...(paused ? ["--paused"] : [])], START_TIMEOUT_MS),
     );
-    this.#claims.noteStart(name, xml);
+    this.#libvirt.claims.noteStart(name, xml);
   }
 
   async receive(): Promise<void> {
@@ -265,7 +220,7 @@ class RealHypervisor implements Hypervisor {
     const failures: unknown[] = [];
     for (const { name, xml } of await this.live(names)) {
       try {
-        if (uuidOf(xml) !== (await this.#claims.uuidOf(name))) continue;
+        if (uuidOf(xml) !== (await this.#libvirt.claims.uuidOf(name))) continue;
         if (!(await replugTaps(this.#context, xml, links, reactivated))) continue;
         found.push(name);
         // The new bridge has not learnt the guest's addresses, and the switches may have dropped them.
@@ -284,27 +239,27 @@ class RealHypervisor implements Hypervisor {
   }
 
   async pause(name: string): Promise<void> {
-    this.#assertExists(name, await this.#runOnActive(name, (domain) => ["suspend", domain]));
+    await this.#libvirt.runOnExisting(name, (domain) => ["suspend", domain]);
   }
 
   async resume(name: string): Promise<void> {
     try {
-      this.#assertExists(name, await this.#runOnActive(name, (domain) => ["resume", domain]));
+      await this.#libvirt.runOnExisting(name, (domain) => ["resume", domain]);
     } catch (error) {
       // The error is harmless if the VM is already running.
       const isRunning = (each: DomainProcess) => each.name === name && each.process === "running";
-      if (!(await queryStates(this.#session)).some(isRunning)) throw error;
+      if (!(await queryStates(this.#libvirt.session)).some(isRunning)) throw error;
     }
     if (this.#migrations.forgetArrival(name)) await this.#discardArrival(name);
   }
 
   /** Reading the completed job makes libvirt forget it. Otherwise the next pause would look like a fresh arrival. */
   async #discardArrival(name: string): Promise<void> {
-    await this.#runOnActive(name, (domain) => ["domjobinfo", domain, "--completed"]);
+    await this.#libvirt.runOnActive(name, (domain) => ["domjobinfo", domain, "--completed"]);
   }
 
   async destroy(name: string, { isGone = false } = {}): Promise<void> {
-    if (!isGone) await this.#runOnActive(name, (domain) => ["destroy", domain], DESTROY_TIMEOUT_MS);
+    if (!isGone) await this.#libvirt.runOnActive(name, (domain) => ["destroy", domain], DESTROY_TIMEOUT_MS);
     this.#migrations.forgetArrival(name);
     await removeBootFiles(this.#context, name);
   }
@@ -312,9 +267,9 @@ class RealHypervisor implements Hypervisor {
   async shutDown(name: string, graceMs: number, whileDestroying?: () => Promise<void>): Promise<boolean> {
     // libvirt refuses to press the power button of a guest that sleeps.
     const sleeps = (each: DomainProcess) => each.name === name && each.condition === "suspended";
-    if ((await queryStates(this.#session)).some(sleeps))
-      await this.#runOnActive(name, (domain) => ["dompmwakeup", domain]);
-    const press = () => this.#runOnActive(name, (domain) => ["shutdown", domain]);
+    if ((await queryStates(this.#libvirt.session)).some(sleeps))
+      await this.#libvirt.runOnActive(name, (domain) => ["dompmwakeup", domain]);
+    const press = () => this.#libvirt.runOnActive(name, (domain) => ["shutdown", domain]);
     if ((await press()) === null) return true;
     // The first request was accepted, so the failure of a later one does not matter.
     const again = setInterval(() => void press().catch(() => null), PRESS_AGAIN_MS);
@@ -323,90 +278,20 @@ class RealHypervisor implements Hypervisor {
     return false;
   }
 
-  async migrate(name: string, target: MigrationTarget): Promise<void> {
-    const { address, port, socket, relay, bandwidthMibPerS } = target;
-    const host = address.includes(":") ? `[${address}]` : address;
-    const flags = migrationFlags(bandwidthMibPerS);
-    const targetUri =
-      socket === null ? `qemu+tcp://${host}:${port}/system` : `qemu+unix:///system?socket=${socket}`;
-    const uris =
-      relay === undefined
-        ? [targetUri, `tcp://${host}`]
-        : [targetUri, `tcp://${relay.loopback}:${relay.port}`, "--listen-address", relay.loopback];
-    const migrate = (more: readonly string[]) =>
-      this.#migrations.track(name, host, async () => {
-        const command = (domain: string) => ["migrate", ...flags, ...more, domain, ...uris];
-        this.#assertExists(name, await this.#runOnActive(name, command, MIGRATE_TIMEOUT_MS));
-      });
-    try {
-      const gated = await this.#gatedXml(name, target);
-      if (gated === null) return await migrate([]);
-      const isDefined =
-        gated.isAdopted && (await this.domains()).some((each) => each.name === name && each.persistent);
-      // libvirt could start an adopted VM's own definition past the gates. Any other may hold an edit.
-      const undefine = gated.isAdopted ? ["--undefinesource"] : [];
-      await withFile(gated.xml, (path) => migrate([...undefine, "--xml", path]));
-      if (isDefined) target.onUndefined?.();
-    } catch (error) {
-      if (!(error instanceof QuorateError) || error.code === "HYPERVISOR_DOWN") throw error;
-      const snapshots = await this.snapshots(name).catch(() => []);
-      throw migrationRefused(name, error, { snapshots, hasTunnel: socket !== null });
-    }
+  migrate(name: string, target: MigrationTarget): Promise<void> {
+    return this.#outgoing.migrate(name, target);
   }
 
-  /**
-   * Returns the gated XML for the target if the VM was started outside Quorate or has new disks, or null if it can
-   * migrate unchanged.
-   */
-  async #gatedXml(
-    name: string,
-    { copiesBootFiles, definition = "" }: MigrationTarget,
-  ): Promise<{ xml: string; isAdopted: boolean } | null> {
-    const [live] = await this.live([name]);
-    if (live === undefined) return null;
-    const isOutside = isStartedOutside(parseDomain(live.xml, name));
-    // The migratable XML omits the process's user if libvirt chose it.
-    const command = (domain: string) => ["dumpxml", domain, "--migratable", "--security-info"];
-    const xml = (await this.#runOnActive(name, command)) ?? "";
-    if (!isOutside) {
-      const changed = xml === "" ? null : withPreparedDisks(xml, definition);
-      return changed === null ? null : { xml: changed, isAdopted: false };
-    }
-    const uuid = uuidOf(xml) ?? "";
-    // The NICs and storage must match the stored definition, from which the target's gates are loaded.
-    const resolved = await resolveDefinition(xml, name, this.resources);
-    const complete = await completeDefinition(resolved, name, () => Promise.resolve(uuid));
-    const prepared = prepareDefinition(withMarksOf(definition, complete), { number: vmNumber(uuid) });
-    return {
-      xml: copiesBootFiles === true ? await this.copyBootFiles(name, prepared) : prepared,
-      isAdopted: true,
-    };
+  cancelMigration(name: string): Promise<void> {
+    return this.#outgoing.cancel(name);
   }
 
-  async cancelMigration(name: string): Promise<void> {
-    const job = () => currentJob((command) => this.#runOnActive(name, command, JOBS_TIMEOUT_MS));
-    const running = await job().catch(async () => {
-      // A migration that hangs may block the query too, and must still be aborted, even if the reset fails.
-      const target = this.#migrations.targetOf(name);
-      if (target !== undefined) await resetStalledMigrations(this.#context, target).catch(() => {});
-      return OUTGOING_MIGRATION;
-    });
-    // `domjobabort` ends whichever job runs.
-    if (running !== OUTGOING_MIGRATION) return;
-    try {
-      await this.#runOnActive(name, (domain) => ["domjobabort", domain]);
-    } catch (error) {
-      if ((await job()) !== null) throw error;
-    }
-  }
-
-  async migrationProgress(name: string): Promise<MigrationProgress | null> {
-    const stats = await this.#runOnActive(name, (domain) => ["domjobinfo", domain, "--rawstats"]);
-    return parseMigrationProgress(stats ?? "");
+  migrationProgress(name: string): Promise<MigrationProgress | null> {
+    return this.#outgoing.progress(name);
   }
 
   async announce(name: string): Promise<void> {
-    const uuid = await this.#claims.uuidOf(name);
+    const uuid = await this.#libvirt.claims.uuidOf(name);
     if (uuid !== null) await this.#announcements.announce(uuid);
   }
 
@@ -415,22 +300,22 @@ class RealHypervisor implements Hypervisor {
   }
 
   pingAgent(name: string): Promise<string | null> {
-    return pingAgent((command) => this.#runOnActive(name, command));
+    return pingAgent((command) => this.#libvirt.runOnActive(name, command));
   }
 
   signOfBackup(name: string): Promise<string | null> {
-    return signOfBackup((command) => this.#runOnActive(name, command));
+    return signOfBackup((command) => this.#libvirt.runOnActive(name, command));
   }
 
   setClock(name: string): Promise<string | null> {
-    return setClock((command) => this.#runOnActive(name, command));
+    return setClock((command) => this.#libvirt.runOnActive(name, command));
   }
 
   async rebootInPlace(name: string): Promise<void> {
     const [live] = await this.live([name]);
     if (live?.xml.includes("<on_reboot>destroy<") === false) return;
     const command = (domain: string) => ["set-lifecycle-action", domain, "reboot", "restart", "--live"];
-    this.#assertExists(name, await this.#runOnActive(name, command));
+    await this.#libvirt.runOnExisting(name, command);
   }
 
   async isHostStopping({ orGuests = false } = {}): Promise<boolean> {
@@ -460,7 +345,7 @@ class RealHypervisor implements Hypervisor {
   async close(): Promise<void> {
     this.#events.close();
     this.#status?.close();
-    await Promise.all([this.#session.close(), this.#fullSession.close()]);
+    await this.#libvirt.close();
   }
 
   /** Waits for the VM to stop, driven by lifecycle events rather than by polling. */
@@ -481,20 +366,11 @@ class RealHypervisor implements Hypervisor {
     });
   }
 
-  #assertExists(name: string, output: string | null): void {
-    if (output !== null) return;
-    throw new QuorateError(
-      "MACHINE_UNKNOWN",
-      `Libvirt has no running domain ${name}.`,
-      "Its state is checked again automatically.",
-    );
-  }
-
   async #jobsOf(domains: readonly DomainProcess[]): Promise<Map<string, DomainJobs>> {
     const handles = new Map<string, string>();
-    for (const { name } of domains) handles.set(name, (await this.#claims.uuidOf(name)) ?? name);
+    for (const { name } of domains) handles.set(name, (await this.#libvirt.claims.uuidOf(name)) ?? name);
     const asked = domains.map((each) => ({ ...each, name: handles.get(each.name) ?? each.name }));
-    const jobs = parseDomainJobs(await this.#read([domainJobsCommand(asked)], JOBS_TIMEOUT_MS));
+    const jobs = parseDomainJobs(await this.#libvirt.read([domainJobsCommand(asked)], JOBS_TIMEOUT_MS));
     for (const { name, process } of domains)
       if (process === "running" && jobs.get(handles.get(name) ?? name)?.arrived === true)
         await this.#discardArrival(name);
@@ -504,23 +380,5 @@ class RealHypervisor implements Hypervisor {
         return found === undefined ? [] : [[name, found] as const];
       }),
     );
-  }
-
-  #options(timeoutMs = this.#timeoutMs): VirshOptions {
-    return { uri: this.#uri, timeoutMs };
-  }
-
-  #virsh(command: readonly string[], timeoutMs = this.#timeoutMs): Promise<string> {
-    return virsh(this.#context, this.#options(timeoutMs), command);
-  }
-
-  #read(command: readonly string[], timeoutMs = this.#timeoutMs): Promise<string> {
-    return virsh(this.#context, { ...this.#reading, timeoutMs }, command);
-  }
-
-  /** Runs a command on a claimed domain. Returns null if that has no process. */
-  async #runOnActive(name: string, command: DomainCommand, timeoutMs?: number): Promise<string | null> {
-    const uuid = await this.#claims.uuidOf(name);
-    return uuid === null ? null : await virshOfDomain(this.#context, this.#options(timeoutMs), uuid, command);
   }
 }

@@ -1,5 +1,5 @@
 import type { CatalogEntry, DomainBaseline, SnapshotCatalog } from "@quorate/contracts";
-import { xmlDigest } from "../domain-table/listed-domains.ts";
+import { definitionDigest } from "../definition/definition-digest.ts";
 
 /** libvirt has printed the XML, so patterns are enough to read it. */
 const OWN_NAME = /^ {2}<name>(.*)<\/name>$/m;
@@ -11,7 +11,7 @@ export function keyOf({ kind, name }: CatalogEntry): string {
 
 export function baselineOf({ entries, current }: SnapshotCatalog): DomainBaseline["catalog"] {
   return {
-    digests: Object.fromEntries(entries.map((each) => [keyOf(each), xmlDigest(each.xml)])),
+    digests: Object.fromEntries(entries.map((each) => [keyOf(each), definitionDigest(each.xml)])),
     current,
   };
 }

@@ -134,9 +134,11 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
 
     await outsider.start("a", definitionOf("a", 2));
     expect(await attempts("a")).toEqual(asIfGone);
+    expect(await hypervisor.live(["a"])).toEqual([]);
     expect(await hypervisor.inspect(PLACED)).toMatchObject([{ identity: "other" }]);
     for (const managed of [() => null, lost])
       expect(await hypervisor.inspect(managed)).toMatchObject([{ identity: "unknown" }]);
+    expect(await hypervisor.live(["a"])).toHaveLength(1);
     expect(await attempts("a")).not.toContain("done");
     hypervisor.claim({ name: "b", uuid: uuidOf(2) });
     expect(await attempts("b")).toEqual(asIfGone);

@@ -402,7 +402,7 @@ describe("the migration tracker", () => {
   it("knows its own migrations without a query, and queries libvirt after one has failed", async () => {
     const tracker = new MigrationTracker();
     await stateIn(tracker, "running", asked({}));
-    const failed = tracker.track("a", "10.0.0.8", async () => {
+    const failed = tracker.track("a", async () => {
       expect(await stateIn(tracker, "running", nobody)).toEqual(["migrating"]);
       expect(await stateIn(tracker, "between", nobody)).toEqual(["moved-out"]);
       throw new Error("libvirtd is gone");

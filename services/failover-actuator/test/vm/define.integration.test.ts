@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DEFINITION_LIMIT_BYTES } from "@quorate/contracts";
 import { mentioning, until } from "@quorate/testing";
+import { definitionDigest } from "@quorate/host/resources";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
   configFor,
@@ -12,7 +13,6 @@ import {
   VmSite,
   uuidOf,
 } from "./support/vm-site.ts";
-import { definitionDigest } from "../../src/vm/inventory/record-store.ts";
 
 let site: VmSite;
 beforeEach(async () => {

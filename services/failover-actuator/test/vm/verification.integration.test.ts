@@ -2,8 +2,8 @@ import { join } from "node:path";
 import { type RecordEntry, VmIncarnationFileSchema } from "@quorate/contracts";
 import { readStateFile, writeStateFile } from "@quorate/runtime";
 import { mentioning, until } from "@quorate/testing";
+import { definitionDigest } from "@quorate/host/resources";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { definitionDigest } from "../../src/vm/inventory/record-store.ts";
 import { DISK_BYTES, MemoryDrbd } from "./support/memory-drbd.ts";
 import { configFor, localDefinitionOf, type VmHost, VMS_CONFIG, VmSite } from "./support/vm-site.ts";
 

@@ -14,6 +14,7 @@ import {
 import {
   type ClusterConfig,
   type NodeId,
+  otherDomains,
   printable,
   QuorateError,
   quotedForShell,
@@ -148,8 +149,9 @@ export async function nextMasterAfter(paths: NodeDirs, nodeArg: string): Promise
 async function unmanagedOn(bus: Bus, asked: NodeId, node: NodeId): Promise<string[]> {
   const { own, master } = await fetchVmKnowledge(bus, asked);
   const managed = new Set(vmLines(own, master).map(({ vm }) => vm));
-  const instances = (master ?? own).reports.find((report) => report.node === node)?.copies ?? [];
-  return instances.flatMap(({ vm }) => (managed.has(vm) ? [] : vm));
+  const report = (master ?? own).reports.find((each) => each.node === node);
+  if (report === undefined) return [];
+  return [...report.copies.flatMap(({ vm }) => (managed.has(vm) ? [] : vm)), ...otherDomains(report)];
 }
 
 async function waitUntilEmpty(

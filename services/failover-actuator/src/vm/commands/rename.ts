@@ -1,6 +1,7 @@
 import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
 import { domainStateOf, afterCommand, afterCreation, type StoredRecord } from "@quorate/core-vm";
 import { renameDefinition } from "@quorate/host";
+import { definitionDigest } from "@quorate/host/resources";
 import { type DecideDeps, isShuttingDown, refuseTaken } from "./cluster-define.ts";
 import { type Definitions, settingsOfDefinition } from "../inventory/definitions.ts";
 import { canMoveVariables } from "../firmware/commands.ts";
@@ -16,7 +17,6 @@ import {
   replicaIfNeeded,
   requireRecords,
 } from "./record-command.ts";
-import { definitionDigest } from "../inventory/record-store.ts";
 import { unknownVm } from "./desired-state.ts";
 
 export type RenameDeps = DecideDeps &

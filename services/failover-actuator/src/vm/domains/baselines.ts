@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { type DomainBaseline, DomainBaselineSchema, isSameJson, QuorateError } from "@quorate/contracts";
 import type { BaselineFacts } from "@quorate/core-vm";
-import { xmlDigest } from "@quorate/host/resources";
+import { definitionDigest } from "@quorate/host/resources";
 import { readStateFile, sweepTemporaries, writeStateFile } from "@quorate/runtime";
 
 export const NO_CATALOG: DomainBaseline["catalog"] = { digests: {}, current: null };
@@ -56,7 +56,7 @@ export class Baselines {
   #set(baseline: DomainBaseline): void {
     const { vm, uuid, xml, definition, serial, catalog, isPlain, isToRelease } = baseline;
     const texts = {
-      digest: xml === null ? null : xmlDigest(xml),
+      digest: xml === null ? null : definitionDigest(xml),
       hasCatalog: !isSameJson(catalog, NO_CATALOG),
     };
     const flags = { ...(isPlain && { isPlain }), ...(isToRelease && { isToRelease }) };

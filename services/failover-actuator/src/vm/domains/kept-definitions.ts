@@ -3,7 +3,7 @@ import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { quotedForShell, type Reason } from "@quorate/contracts";
 import { writeFileDurably } from "@quorate/runtime";
-import { definitionDigest } from "../inventory/record-store.ts";
+import { definitionDigest } from "@quorate/host/resources";
 
 /** Keeps each definition that Quorate takes out of libvirt. An undone edit is a problem until its file is removed. */
 export class KeptDefinitions {

@@ -11,6 +11,7 @@ import {
 } from "@quorate/contracts";
 import type { Hypervisor } from "@quorate/host";
 import {
+  definitionDigest,
   baselineOf,
   keyOf,
   mergeCatalogs,
@@ -19,7 +20,6 @@ import {
   resolveDefinition,
 } from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
-import { definitionDigest } from "../inventory/record-store.ts";
 import type { Baselines } from "./baselines.ts";
 
 interface Deps {

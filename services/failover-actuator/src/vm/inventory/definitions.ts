@@ -15,7 +15,8 @@ import {
   type StorageConfig,
   uuidOf,
 } from "@quorate/host";
-import { definitionDigest, type RecordStore } from "./record-store.ts";
+import { definitionDigest } from "@quorate/host/resources";
+import type { RecordStore } from "./record-store.ts";
 
 /**
  * Fetches a definition from a node or, if `node` is null, from the replicated stores. Returns null if it is

@@ -1,6 +1,5 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { createHash } from "node:crypto";
 import { join } from "node:path";
 import {
   ArmedWatchdogFileSchema,
@@ -21,14 +20,10 @@ import {
   writeFileDurably,
   writeStateFile,
 } from "@quorate/runtime";
+import { definitionDigest } from "@quorate/host/resources";
 import { isForgottenWithBlanks } from "../compat/blank-names.ts";
 
 const DIGEST = /^[0-9a-f]{64}$/;
-
-/** Names a definition by its content. */
-export function definitionDigest(xml: string): string {
-  return createHash("sha256").update(xml).digest("hex");
-}
 
 /** Stores this host's VMs on disk: one file of records, which is replaced as a whole, and the definitions by digest. */
 export class RecordStore {

@@ -9,6 +9,7 @@ import {
   type VmRecord,
 } from "@quorate/contracts";
 import { afterCommand, type CommandSubject, type StoredRecord, refuseHeld } from "@quorate/core-vm";
+import { definitionDigest } from "@quorate/host/resources";
 import { unknownVm } from "../commands/desired-state.ts";
 import {
   type BasisDeps,
@@ -22,7 +23,6 @@ import {
 } from "../commands/record-command.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { type Definitions, type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
-import { definitionDigest } from "../inventory/record-store.ts";
 import type { ReplicatedDisks } from "./replicated-disks.ts";
 
 export type SubjectDeps = BasisDeps &
