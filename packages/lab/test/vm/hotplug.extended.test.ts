@@ -16,6 +16,8 @@ s,</devices>,<disk type='file' device='cdrom'><target dev='hdc' bus='ide'/></dis
 const IDLE = `<domain type='qemu'><name>idle</name><memory unit='MiB'>16</memory><os><type>hvm</type></os>
 <features><acpi/></features><devices><disk type='file'><driver type='qcow2'/><source file='/var/lib/a.qcow2'/>
 <target dev='vda'/></disk></devices></domain>`;
+const SPARE = `<domain type='qemu'><name>spare</name><memory unit='MiB'>16</memory><os><type>hvm</type></os>
+<devices><disk type='file' device='cdrom'><target dev='hdc' bus='ide'/></disk></devices></domain>`;
 
 let product: ProductLab;
 let notifications: Notifications;
@@ -28,6 +30,9 @@ const problem = async (code: string) =>
   (await product.status(home))?.degraded.find((each) => each.code === code);
 const notified = () => notifications.received.flatMap(({ codes }) => codes);
 const gatedTaps = async () => (await run("ip -o link")).match(/vnet\d+(?=:.* group \d{10} )/g) ?? [];
+const plan = async (): Promise<unknown> =>
+  JSON.parse(await run(`quorate plan --if 'node ${home} down' --json || true`));
+const withSpare = (): unknown => expect.arrayContaining([expect.objectContaining({ vm: "spare" })]);
 
 async function followRemedy(code: string, notifiedAs = code): Promise<string> {
   await expect.poll(notified, POLL).toContainEqual(expect.stringMatching(notifiedAs));
@@ -118,5 +123,26 @@ virsh attach-interface idle bridge vmbr0 --model virtio --live; virsh snapshot-c
     expect(await followRemedy("failover_ended", "failover_ended|VM_EDIT_ENDS_FAILOVER")).toContain(
       "vm define",
     );
+  });
+
+  it("are refused if libvirt rejects them, so that the plan stays true", async () => {
+    await run(`echo "${SPARE}" | quorate vm define --node ${home} -`);
+    await expect.poll(() => run("virsh list --persistent --state-running"), POLL).toContain("spare");
+    const mistype = `quorate vm dumpxml spare | sed 's/bus=.ide./bus="IDE"/' | quorate vm define -`;
+    await expect(run(mistype)).rejects.toThrow(/rejects\s+the\s+definition.*IDE/s);
+    expect(await run("quorate vm dumpxml spare")).not.toContain("IDE");
+    await expect.poll(plan, POLL).toMatchObject({ placed: withSpare() });
+  });
+
+  it("are reported if the VM then fits on no host, until that is undone", async () => {
+    await run("virsh setmaxmem spare 960G --config");
+    await expect.poll(() => problem("failover_ended"), POLL).toBeDefined();
+    expect(await plan()).toMatchObject({ left: withSpare() });
+    const aboutSpare = () =>
+      notifications.received.flatMap(({ vms, codes }) => (vms.includes("spare") ? codes : []));
+    await expect.poll(aboutSpare, POLL).toContain("failover_ended");
+    await run("virsh setmaxmem spare 16M --config");
+    await expect.poll(() => problem("failover_ended"), POLL).toBeUndefined();
+    await expect.poll(plan, POLL).toMatchObject({ placed: withSpare() });
   });
 });
