@@ -34,6 +34,11 @@ const EVENT_SUBJECTS = NODES.flatMap((node) =>
     Object.keys(EVENTS[domain]).map((name) => eventSubject(CLUSTER, node, domain, name)),
   ),
 );
+/** The secrets of a node that was added while this host's node list is outdated. */
+const OF_UNLISTED_NODE = [
+  vmSubject(CLUSTER, 9, "tunnel"),
+  requestSubject(CLUSTER, 9, "failover-actuator", "screen"),
+];
 const INTERNAL_SUBJECTS = NODES.flatMap((node) => [
   ...LOCAL_TOPICS.map((topic) => localSubject(CLUSTER, node, topic)),
   ...VM_TOPICS.map((topic) => vmSubject(CLUSTER, node, topic)),
@@ -104,7 +109,8 @@ async function startReleasedPair() {
   let marks = 0;
   const publishEverything = async () => {
     for (const { service } of [near, far]) {
-      for (const subject of [...INTERNAL_SUBJECTS, ...EVENT_SUBJECTS]) service.publish(subject);
+      for (const subject of [...INTERNAL_SUBJECTS, ...OF_UNLISTED_NODE, ...EVENT_SUBJECTS])
+        service.publish(subject);
       const mark = `mark.${marks++}`;
       await until("the mark arrived", () => {
         service.publish(mark);
@@ -139,6 +145,7 @@ it.each([{}, { queue: "workers" }])("no wildcard receives an internal message, w
     vmSubject(CLUSTER, 2, "tunnel"),
     requestSubject(CLUSTER, 2, "failover-actuator", "screen"),
     rollingRestartSubject(CLUSTER, 1),
+    ...OF_UNLISTED_NODE,
   ];
   const readers: { pattern: string; take: () => Promise<string[]> }[] = [];
   for (const pattern of new Set([

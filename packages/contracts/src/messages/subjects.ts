@@ -108,7 +108,15 @@ export function internalSubjects(clusterName: string, nodes: readonly NodeId[]):
       ...VM_TOPICS.map((topic) => vmSubject(clusterName, node, topic)),
       rollingRestartSubject(clusterName, node),
     ]),
+    // Only requests and tunnels carry secrets, and every allowed subscription that matches one contains this subject.
+    ...likelyNewNodes(nodes).map((node) => vmSubject(clusterName, node, "tunnel")),
   ];
+}
+
+/** This host's node list may be outdated. People choose small ids, and `quorate node add` counts up from the highest. */
+function likelyNewNodes(nodes: readonly NodeId[]): NodeId[] {
+  const after = (id: number) => Array.from({ length: 255 }, (_, index) => id + 1 + index);
+  return [...new Set([...after(0), ...after(Math.max(...nodes))])].filter((id) => !nodes.includes(id));
 }
 
 /** The subject on which the hosts share their incidents. It is outside `quorate.v1`, which integrations may read. */
