@@ -5,7 +5,7 @@ import { parseConfiguration } from "@quorate/queries";
 import { GIVEN, known } from "@quorate/queries/test/vm-fixture";
 import { type ConfigRef, QuorateError, type QuorumMessage } from "@quorate/contracts";
 import { revisionDigest, readClusterConfig, setConfigVersion, printDocument } from "@quorate/corosync-conf";
-import { Bus, createLogger, EventPublisher, readBusCredentials } from "@quorate/runtime";
+import { Bus, createLogger, EventPublisher, makeHostKey, readBusCredentials } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { CLUSTER_CONF, mentioning, temporaryDirectory, until } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
@@ -51,6 +51,7 @@ function serveDistributor(): void {
     text,
     problems: [],
   }));
+  bus.serve("config-distributor", "history", () => ({ entries: [], digestsWithKey: [] }));
   const commit = (next: string) => {
     text = next;
     committed = { term: 1, version: committed.version + 1, digest: revisionDigest(text) };
@@ -198,6 +199,35 @@ describe("commands on a node whose membership and actuator are down", () => {
     expect(applied).toMatchObject({ code: 0, out: mentioning("committed") });
     expect(applied.out).toMatch(mentioning("shutdown_grace", 60, 60_000));
     await quorate(["config", "apply", file, ...where]);
+  });
+
+  it("refuse a key that only another node knows as revoked, whatever the file's version", async () => {
+    const other = new Bus({
+      credentials: readBusCredentials(runDir),
+      clusterName: "VMmanager",
+      nodeId: 2,
+      name: "other",
+      logger: createLogger({ service: "test", node: 2, level: "silent" }),
+    });
+    onTestFinished(() => other.close());
+    await until("the bus", () => other.connected);
+    const key = makeHostKey(directory, 9).name;
+    const ref = { term: 0, version: 0, digest: revisionDigest(key) };
+    const reason = { code: "INIT", message: "Written." } as const;
+    other.serve("config-distributor", "history", ({ hostKey }) => ({
+      entries: [{ ref, storedAt: new Date().toISOString(), from: null, reason }],
+      digestsWithKey: hostKey === key ? [ref.digest] : [],
+    }));
+    await other.request("config-distributor", "history", 2, { limit: 1 }, 10_000);
+    const node = `node {\nring0_addr: 172.31.223.49\nnodeid: 9\nprio: 0\nquorum_votes: 0\nhost_key: ${key}\n}`;
+    const raised = CLUSTER_CONF.replace("config_version: 1", "config_version: 99");
+    const path = join(directory, "revoked.conf");
+    writeFileSync(path, raised.replace("nodelist {", `$&\n${node}`));
+    expect(await quorate(["config", "apply", path, ...where])).toMatchObject({
+      code: 107,
+      errors: mentioning("revoked"),
+    });
+    expect(text).not.toContain(key);
   });
 
   it("refuse to put the cluster address on an interface that this host lacks", async () => {

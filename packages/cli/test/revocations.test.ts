@@ -14,7 +14,12 @@ import { parseConfiguration } from "@quorate/queries";
 import { makeHostKey } from "@quorate/runtime";
 import { CLUSTER_CONF, mentioning, temporaryDirectory } from "@quorate/testing";
 import { afterAll, describe, expect, it } from "vitest";
-import { applicable, type Replacement, restorable } from "../src/commands/config/revocations.ts";
+import {
+  applicable,
+  refuseRevokedKeys,
+  type Replacement,
+  restorable,
+} from "../src/commands/config/revocations.ts";
 
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -79,22 +84,16 @@ describe("a restored version", () => {
 });
 
 describe("an applied file", () => {
-  const unknown = () => false;
-
   it.each([1, 5, 6])("of version %i does not revive a token", (number) => {
-    const applied = applicable(
-      version(number, token(ANNA), token(BERTA)),
-      version(5, token(BERTA)).config,
-      unknown,
-    );
+    const applied = applicable(version(number, token(ANNA), token(BERTA)), version(5, token(BERTA)).config);
     expect(configOf(applied).console?.tokens).toEqual([BERTA]);
     expect(applied.warnings).toEqual([mentioning("quorate token create")]);
   });
 
   it("removes a token only if it is a current copy", () => {
     const running = version(5, token(BERTA)).config;
-    expect(configOf(applicable(version(4), running, unknown)).console?.tokens).toEqual([BERTA]);
-    expect(configOf(applicable(version(5), running, unknown)).console?.tokens ?? []).toEqual([]);
+    expect(configOf(applicable(version(4), running)).console?.tokens).toEqual([BERTA]);
+    expect(configOf(applicable(version(5), running)).console?.tokens ?? []).toEqual([]);
   });
 
   it.each([
@@ -103,11 +102,11 @@ describe("an applied file", () => {
     ["a node with the common key", version(5, node9(null)), false],
     ["a witness whose key is in the history", version(6, ownKeys, witness), true],
     ["a witness of an old file", version(1, ownKeys, witness), false],
-  ])("is refused with %s", (_, file, wasListed) => {
+  ])("is refused with %s", async (_, file, wasListed) => {
     const running = version(5, ownKeys).config;
-    expect(() => applicable(file, running, () => wasListed)).toThrow(
-      expect.objectContaining({ code: "UNSAFE" }),
-    );
+    const apply = async () =>
+      refuseRevokedKeys(configOf(applicable(file, running)), running, async () => wasListed);
+    await expect(apply()).rejects.toMatchObject({ code: "UNSAFE" });
   });
 
   it.each([
@@ -115,6 +114,6 @@ describe("an applied file", () => {
     ["adds a node where all have the common key", version(1, node9(null)), version(5)],
     ["removes a node", version(1), version(5, node9(KEY))],
   ])("%s", (_, file, running) => {
-    expect(applicable(file, running.config, unknown)).toEqual({ document: file.document, warnings: [] });
+    expect(applicable(file, running.config)).toEqual({ document: file.document, warnings: [] });
   });
 });

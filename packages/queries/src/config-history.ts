@@ -1,4 +1,10 @@
-import { compareConfigRefs, type ConfigRef, type NodeId, QuorateError } from "@quorate/contracts";
+import {
+  type ClusterConfig,
+  compareConfigRefs,
+  type ConfigRef,
+  type NodeId,
+  QuorateError,
+} from "@quorate/contracts";
 import { encodeText } from "@quorate/corosync-conf";
 import { type Bus, type RevisionEntry, readRevisionHistory } from "@quorate/runtime";
 import { parseConfiguration } from "./configuration-file.ts";
@@ -112,20 +118,27 @@ export function versionText(stateDir: string, digest: string): string | null {
   return null;
 }
 
-/** Returns whether a revision before that version, as far as this node has them, had the key of a host or witness. */
-export function wasKeyListed(stateDir: string, key: string, beforeVersion: number): boolean {
-  const digests = new Set<string>();
-  try {
-    for (const { ref, text } of readRevisionHistory(stateDir, encodeText, () => undefined)) {
-      // A key in a comment was never valid.
-      const lines = text.match(/^\s*host_key\s*:.*/gm) ?? [];
-      if (ref.version < beforeVersion && lines.some((line) => line.includes(key))) digests.add(ref.digest);
-    }
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-  }
-  if (digests.size === 0) return false;
-  return versionList(readVersions(stateDir, Number.POSITIVE_INFINITY)).some(
-    ({ ref, doubt }) => digests.has(ref.digest) && doubt !== "never committed",
+/**
+ * Returns whether a revision before the running one had the key of a host or witness. All nodes are asked, because a
+ * node's history lacks the time before it joined and while it was down. Throws QuorateError if this node does not answer.
+ */
+export async function wasKeyListed(
+  bus: Bus,
+  own: NodeId,
+  running: ClusterConfig,
+  hostKey: string,
+): Promise<boolean> {
+  const ask = (id: NodeId) =>
+    bus.request("config-distributor", "history", id, { limit: ALL_ENTRIES, hostKey }, HISTORY_LIMIT_MS);
+  const answers = await Promise.all(
+    running.nodes.map(({ id }) => (id === own ? ask(id) : ask(id).catch(() => null))),
   );
+  const digests = new Set(answers.flatMap((answer) => answer?.digestsWithKey ?? []));
+  const entries = answers.flatMap((answer) => answer?.entries ?? []);
+  const listing = entries.filter(({ ref }) => digests.has(ref.digest) && ref.version < running.configVersion);
+  return commitDoubts(
+    listing,
+    null,
+    entries.map(({ ref }) => ref),
+  ).some((doubt) => doubt !== "never committed");
 }

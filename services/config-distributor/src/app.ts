@@ -299,7 +299,10 @@ function serveRequests(
         });
       }),
   );
-  bus.serve(SERVICE, "history", ({ limit }) => ({ entries: store.history(limit) }));
+  bus.serve(SERVICE, "history", ({ limit, hostKey }) => ({
+    entries: store.history(limit),
+    ...(hostKey !== undefined && { digestsWithKey: store.digestsWith(hostKey) }),
+  }));
 }
 
 function exportState(metrics: Metrics, loop: ConfigStoreLoop, operatorFile: OperatorFileLoop): void {

@@ -44,6 +44,11 @@ export interface HistoryEntry {
   readonly reason: z.output<typeof ReasonSchema>;
 }
 
+interface KeptEntry extends HistoryEntry {
+  /** The public keys of its hosts and its witness. */
+  readonly hostKeys: readonly string[];
+}
+
 export type StoreResult = { ok: true } | { ok: false; surelyAbsent: boolean; error: QuorateError };
 
 interface StorePaths {
@@ -63,13 +68,13 @@ export class RevisionStore {
   readonly #logger: Logger;
   #isWriting = false;
   /** The history, oldest first. */
-  #entries: HistoryEntry[];
+  #entries: KeptEntry[];
   readonly #digests = new Set<string>();
 
   private constructor(
     where: Omit<RevisionPaths, "encodeText">,
     paths: StorePaths,
-    entries: HistoryEntry[],
+    entries: KeptEntry[],
     logger: Logger,
   ) {
     this.#where = where;
@@ -115,7 +120,14 @@ export class RevisionStore {
 
   /** Returns up to `limit` entries, newest first. */
   history(limit: number): HistoryEntry[] {
-    return this.#entries.slice(-limit).reverse();
+    return this.#entries
+      .slice(-limit)
+      .reverse()
+      .map(({ hostKeys: _keys, ...entry }) => entry);
+  }
+
+  digestsWith(hostKey: string): string[] {
+    return this.#entries.flatMap(({ ref, hostKeys }) => (hostKeys.includes(hostKey) ? ref.digest : []));
   }
 
   /** Whether any revision in the history has this digest. */
@@ -174,7 +186,7 @@ export class RevisionStore {
     await writeFileDurably(this.#paths.runningConf, encodeText(text), { mode: 0o600 });
     await writeStateFile(this.#paths.runningJson, { ...ref, from, storedAt, reason, stickinessDue });
     this.#entries = this.#entries.filter((entry) => compareConfigRefs(entry.ref, ref) !== 0);
-    this.#entries.push({ ref, storedAt, from, reason });
+    this.#entries.push({ ref, storedAt, from, reason, hostKeys: hostKeysIn(text) });
     this.#entries.sort((left, right) => compareConfigRefs(left.ref, right.ref));
     this.#digests.add(ref.digest);
     this.#prune();
@@ -182,11 +194,11 @@ export class RevisionStore {
 
   /**
    * Of consecutive entries with the same content, retains the first and the last. Then drops the oldest beyond the
-   * limit.
+   * limit, except for the last one with each key, which shows that the key was revoked.
    */
   #prune(): void {
-    const retained: HistoryEntry[] = [];
-    const dropped: HistoryEntry[] = [];
+    const retained: KeptEntry[] = [];
+    const dropped: KeptEntry[] = [];
     for (const [index, entry] of this.#entries.entries()) {
       const before = this.#entries[index - 1];
       const after = this.#entries[index + 1];
@@ -197,11 +209,9 @@ export class RevisionStore {
         sameContent(after.ref, entry.ref);
       (isMiddle ? dropped : retained).push(entry);
     }
-    while (retained.length > HISTORY_LIMIT) {
-      const oldest = retained.shift();
-      if (oldest !== undefined) dropped.push(oldest);
-    }
-    this.#entries = retained;
+    for (const [index, entry] of retained.slice(0, -HISTORY_LIMIT).entries())
+      if (entry.hostKeys.every((key) => retained[index + 1]?.hostKeys.includes(key))) dropped.push(entry);
+    this.#entries = retained.filter((entry) => !dropped.includes(entry));
     for (const entry of dropped) {
       try {
         unlinkSync(join(this.#paths.history, revisionEntryName(entry.ref)));
@@ -210,8 +220,14 @@ export class RevisionStore {
       }
     }
     this.#digests.clear();
-    for (const entry of retained) this.#digests.add(entry.ref.digest);
+    for (const entry of this.#entries) this.#digests.add(entry.ref.digest);
   }
+}
+
+/** A key in a comment was never valid. The copy lets go of the text, which V8 keeps alive for as long as a substring of it. */
+function hostKeysIn(text: string): string[] {
+  const values = text.replace(/^\s*#.*/gm, "").match(/host_key\s*:[^#\n]*/g) ?? [];
+  return structuredClone(values.flatMap((value) => value.match(/[\w-]{44}/g) ?? []));
 }
 
 function isSurelyAbsent(path: string): boolean {
@@ -290,8 +306,8 @@ function newerOf(entry: StoredRevision | null, running: StoredRevision): StoredR
 function readHistory(
   stateDir: string,
   logger: Logger,
-): { entries: HistoryEntry[]; newest: StoredRevision | null } {
-  const entries: HistoryEntry[] = [];
+): { entries: KeptEntry[]; newest: StoredRevision | null } {
+  const entries: KeptEntry[] = [];
   let newest: StoredRevision | null = null;
   const leaveOut = (path: string, error: QuorateError) => {
     const { code, hint, message } = setAside(path, error);
@@ -302,7 +318,7 @@ function readHistory(
   };
   for (const entry of readRevisionHistory(stateDir, encodeText, leaveOut)) {
     const { ref, storedAt, from, reason, stickinessDue, text } = entry;
-    entries.push({ ref, storedAt, from, reason });
+    entries.push({ ref, storedAt, from, reason, hostKeys: hostKeysIn(text) });
     if (newest === null || compareConfigRefs(ref, newest.ref) > 0) {
       newest = { ref, text, from, reason, stickinessDue };
     }

@@ -133,6 +133,18 @@ describe("the revision store", () => {
     expect((await open()).store.history(1000)).toHaveLength(HISTORY_LIMIT);
   });
 
+  it("retains the last revision with a revoked key beyond that limit", async () => {
+    initialise();
+    const key = "A".repeat(44);
+    const withKey = (version: number) => revision(1, version, `\nhost_key: ${key}`);
+    const { store } = await open();
+    for (const version of [2, 3]) await store.write(withKey(version));
+    for (let version = 4; version <= HISTORY_LIMIT + 9; version++)
+      await store.write(revision(1, version, `host_key: ${key}`));
+    expect(store.history(1000)).toHaveLength(HISTORY_LIMIT + 1);
+    expect((await open()).store.digestsWith(key)).toEqual([withKey(3).ref.digest]);
+  });
+
   it("reports whether a failed write may still be on disk", async () => {
     initialise();
     const { store } = await open();

@@ -36,7 +36,7 @@ import type { CommandResult } from "../../output.ts";
 import { retryTransient } from "../../retry.ts";
 import { requireVmRules } from "../rules/feature.ts";
 import { requireRoutes } from "./require-routes.ts";
-import { applicable, type Configuration, type Replacement } from "./revocations.ts";
+import { applicable, type Configuration, refuseRevokedKeys, type Replacement } from "./revocations.ts";
 
 const STATUS_LIMIT_MS = 1000;
 /** A commit takes a few round trips. It takes longer only during an election. */
@@ -138,6 +138,8 @@ export async function propose(
       const configOf = (each: string) => parseConfiguration(each, "running.conf").config;
       const [before, after] = [configOf(running), configOf(text)];
       if (!keepsRules) await requireVmRules(bus, nodeId, { before, after });
+      if (replacesFile)
+        await refuseRevokedKeys(after, before, (key) => wasKeyListed(bus, nodeId, before, key));
       await requireRoutes(bus, before, after);
       const proposal = { base, text, reason: issuedBy(reason, issuer()) };
       const answer = await bus.request("config-distributor", "propose", nodeId, proposal, PROPOSE_LIMIT_MS);
@@ -178,8 +180,7 @@ export async function applyFile(paths: NodeDirs, file: string, output: NamingOut
   const reason: Reason = { code: "operator_apply", message: `The operator applied ${file}.` };
   const replace = ({ config: running }: Configuration) => {
     refuseDeadInterface(running, config);
-    const wasListed = (key: string) => wasKeyListed(locateNode(paths).stateDir, key, running.configVersion);
-    const applied = applicable({ config, document }, running, wasListed);
+    const applied = applicable({ config, document }, running);
     return { document: applied.document, warnings: [...warnings, ...applied.warnings] };
   };
   return proposeFile(paths, reason, replace);

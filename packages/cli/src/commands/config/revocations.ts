@@ -44,22 +44,17 @@ export function restorable(earlier: Configuration, running: Configuration): Repl
 }
 
 /**
- * Returns the file without the tokens that are not in force. `wasListed` says whether an earlier version had a key.
+ * Returns the file without the tokens that are not in force.
  * Throws QuorateError UNSAFE if a node or a witness would join with a key that may have been revoked.
  */
-export function applicable(
-  file: Configuration,
-  running: ClusterConfig,
-  wasListed: (key: string) => boolean,
-): Replacement {
+export function applicable(file: Configuration, running: ClusterConfig): Replacement {
   const isOutdated = file.config.configVersion < running.configVersion;
   for (const { who, key, hint } of addedKeys(file.config, running)) {
     if (key === COMMON_KEY) {
       const message = `${who} would join with the common key, which this cluster does not accept.`;
       throw new QuorateError("UNSAFE", message, hint);
     }
-    if (wasListed(key)) throw new QuorateError("UNSAFE", `${who} would join with a revoked key.`, hint);
-    // A node's history is limited, and begins when it joins, so it cannot vouch for an old file.
+    // The hosts that knew the key may all have been replaced since.
     if (isOutdated) {
       throw new QuorateError(
         "UNSAFE",
@@ -79,6 +74,16 @@ export function applicable(
     ? "The console's tokens stay as they are, because the file is of an earlier version."
     : `A file cannot add console tokens, so these were left out: ${ignored.join(", ")}.`;
   return { document: setConsoleTokens(file.document, tokens), warnings: [`${what} ${TOKENS_HINT}`] };
+}
+
+/** Throws QuorateError UNSAFE if `next` adds a key that an earlier version had. */
+export async function refuseRevokedKeys(
+  next: ClusterConfig,
+  running: ClusterConfig,
+  wasListed: (key: string) => Promise<boolean>,
+): Promise<void> {
+  for (const { who, key, hint } of addedKeys(next, running))
+    if (await wasListed(key)) throw new QuorateError("UNSAFE", `${who} would join with a revoked key.`, hint);
 }
 
 /** The keys that the file would make valid. Nodes that are listed already keep their keys, whatever it says. */

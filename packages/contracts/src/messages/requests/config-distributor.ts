@@ -120,7 +120,11 @@ export const DISTRIBUTOR_REQUESTS = {
     answer: answer({ nowMs: z.int(), decisions: z.array(DecisionSchema) }),
   })),
   history: verb(() => ({
-    request: z.object({ limit: z.int().min(1).max(1000) }),
-    answer: answer({ entries: z.array(ConfigHistoryEntrySchema) }),
+    request: z.object({ limit: z.int().min(1).max(1000), hostKey: z.string().optional() }),
+    answer: answer({
+      entries: z.array(ConfigHistoryEntrySchema),
+      /** The revisions that list `hostKey`. Older versions omit this. */
+      digestsWithKey: z.array(z.string()).optional(),
+    }),
   })),
 } as const;
