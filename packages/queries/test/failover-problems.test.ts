@@ -15,7 +15,7 @@ const started = { definition: "d", gated: false, ungated: ["interface macvtap0 b
 it.each([
   [{ started }, "macvtap0", "quorate vm restart web"],
   [{ gated: false }, "web", "quorate vm dumpxml web | quorate vm define -"],
-  [{ gated: false, storage: "local", snapshot: "/o" }, "/o", "virsh blockcommit web /o --active --pivot"],
+  [{ gated: false, storage: "local", snapshot: "/o" }, "/o", "virsh blockcommit web /o --active --shallow"],
 ] as const)("reports %j only if a change has caused it", (web, named, command) => {
   expect(endedFailovers(cluster(web))).toEqual([]);
   expect(endedFailovers(cluster({ ...web, failoverEnded: true }))).toMatchObject([
@@ -41,6 +41,9 @@ it("reports no VM that fails over again, or by a power device", () => {
 it.each([
   ["nodes 4, 8: not enough memory", 1],
   ["node 4: not enough memory; node 8: drained", 0],
+  ["node 4: not enough memory; node 8: excluded by its rule `hosts`", 1],
+  ["node 4: no current copy of its disks; node 8: not enough vCPUs", 1],
+  ["nodes 4, 8: excluded by its rule `hosts`", 0],
   ["the cluster has only one host", 0],
 ])("reports a VM without another host only for lack of room: %s", (why, count) => {
   expect(endedFailovers(cluster({}, { noOtherHost: [{ why, vms: ["web"] }] }))).toHaveLength(count);

@@ -40,7 +40,10 @@ function obstacleOfDisk(name: string, disk: VmDisk, restart: string): LiveObstac
   if (snapshotOf !== undefined) {
     const why = `disk ${target} is written to a snapshot file on this host (${source})`;
     return [
-      { why, hint: `Merge it first: virsh blockcommit ${quotedForShell(name)} ${target} --active --pivot` },
+      {
+        why,
+        hint: `Merge it first: virsh blockcommit ${quotedForShell(name)} ${target} --active --shallow --pivot`,
+      },
     ];
   }
   if (isHostLocalDisk(disk)) {

@@ -26,7 +26,7 @@ it.each([
       network.replace("disk type", "backingStore type").replace("</disk>", "</backingStore>"),
     ),
     ["vda", "snapshot", "/var/a.b1"],
-    "virsh blockcommit a vda --active --pivot",
+    "virsh blockcommit a vda --active --shallow --pivot",
   ],
   [
     "<hostdev mode='subsystem' type='pci'><source><address domain='0x0000' bus='0x3b' slot='0x00' function='0x0'/></source></hostdev>",

@@ -15,6 +15,8 @@ const CAUSES: readonly ((line: VmLine) => Cause | null)[] = [localSnapshot, unfe
 
 /** The master sends its objections only as text. Any other one passes, is intended, or is a problem of its own. */
 const LACK_OF_ROOM = /: not enough [\w ]+$/;
+/** Such a host is not meant to take the VM, so its room does not matter. */
+const NO_TARGET = /: (excluded by its rule `hosts`|no current copy of its disks)$/;
 
 export function endedFailovers(knowledge: VmKnowledge | null): Problem[] {
   return (knowledge === null ? [] : linesOf(knowledge)).flatMap((line) => {
@@ -32,7 +34,8 @@ export function endedFailovers(knowledge: VmKnowledge | null): Problem[] {
 
 function localSnapshot({ vm, snapshot, failoverEnded, node, keeper }: VmLine): Cause | null {
   if (snapshot === null || failoverEnded === undefined) return null;
-  const merge = `virsh blockcommit ${quotedForShell(vm)} ${quotedForShell(snapshot)} --active --pivot`;
+  // Without --shallow it merges into the lowest image, which may be the template of other VMs.
+  const merge = `virsh blockcommit ${quotedForShell(vm)} ${quotedForShell(snapshot)} --active --shallow --pivot`;
   return {
     why: `it writes to a snapshot file that only its host has (${snapshot})`,
     remedy: `When the snapshot is no longer needed, merge it on node ${node ?? keeper} while the VM runs: ${merge}`,
@@ -56,7 +59,8 @@ function unfencedDevice(line: VmLine): Cause | null {
 function noRoom(line: VmLine): Cause | null {
   const { vm, wanted, noOtherHost } = line;
   if (wanted !== "running" || relocatable(line) !== "no: no other host") return null;
-  if (noOtherHost?.split("; ").every((each) => LACK_OF_ROOM.test(each)) !== true) return null;
+  const objections = noOtherHost?.split("; ").filter((each) => !NO_TARGET.test(each)) ?? [];
+  if (objections.length === 0 || !objections.every((each) => LACK_OF_ROOM.test(each))) return null;
   return {
     why: `no other host has room for it (${noOtherHost})`,
     remedy: `Make room on another host, or give the VM less memory or fewer CPUs. See: quorate vm show ${quotedForShell(vm)}`,
