@@ -10,7 +10,7 @@ export { FirmwareDisk, firmwareFileError } from "./firmware/firmware-disk.ts";
 export { firmwareOf, type VmFirmware, withoutSharedFiles } from "./firmware/firmware-files.ts";
 export { definitionNeeds } from "./offers/definition-needs.ts";
 export { refuseRejected, RejectedDefinitions, VALID_DEFINITION } from "./offers/rejected-definitions.ts";
-export { requirementsOf } from "./offers/requirements.ts";
+export { requirementsOf, requirementsOfLinks } from "./offers/requirements.ts";
 export type { Requirement, Verdict } from "./offers/types.ts";
 
 // The guard against a second start.

@@ -66,6 +66,10 @@ export const RELOCATE_AFTER_MAXIMUM_MS = 86_400_000;
  */
 export const UNGATED_PROCESS_NOTE = "a process that libvirt started by itself";
 
+/** What a NIC is connected to. `kind` is its type, followed by that of its `<virtualport>` in parentheses. */
+const NicLinkSchema = z.object({ kind: z.string(), source: z.string(), network: z.string().optional() });
+export type NicLink = z.infer<typeof NicLinkSchema>;
+
 /** One VM in its owner's inventory. Only the owner writes the record. */
 export const VmRecordSchema = z.object({
   vm: VmIdSchema,
@@ -152,6 +156,8 @@ export const VmRecordSchema = z.object({
       unprepared: z.array(z.string()).optional(),
       /** The instance has a disk of its host that the next definition lacks. */
       hasLocalDisk: z.boolean().optional(),
+      /** The instance's NICs on bridges, devices and libvirt networks that `definition` does not use. */
+      addedNics: z.array(NicLinkSchema).optional(),
       /** The instance has no guest, and serves the `hold` with this id. */
       hold: z.string().optional(),
       /** A note on each detached disk and changed medium, which a restart brings back. */

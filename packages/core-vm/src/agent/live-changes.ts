@@ -35,7 +35,13 @@ export function followRunning(context: VmContext, { vm, seen, next, started, too
 
 function isOnlyNotes(before: VmRecord, after: VmRecord): boolean {
   const withoutNotes = ({ started }: VmRecord) => {
-    const { arrivedWith: _compared, ungated: _why, unprepared: _disks, ...rest } = started ?? {};
+    const {
+      arrivedWith: _compared,
+      ungated: _why,
+      unprepared: _disks,
+      addedNics: _nics,
+      ...rest
+    } = started ?? {};
     return rest;
   };
   return before.definition === after.definition && isSameJson(withoutNotes(before), withoutNotes(after));

@@ -1,8 +1,10 @@
+import type { NicLink } from "@quorate/contracts";
 import { withSwitchedDisks } from "../storage/replicated/definitions.ts";
 import { type HotpluggedDevices, hotpluggedDevices } from "./hotplugged-devices.ts";
 import { unpreparedDisks } from "./hotplugged-disks.ts";
 import { removedDevices } from "./removed-devices.ts";
 import { followDisks, runningDisks } from "./running-disks.ts";
+import { addedNics } from "./running-nics.ts";
 
 interface KnownDefinitions {
   /** The definition with which the VM was last known to run. */
@@ -23,6 +25,7 @@ interface RunningChanges {
   readonly starts: string | null;
   readonly removed: string[];
   readonly given: HotpluggedDevices;
+  readonly addedNics: NicLink[];
   readonly unprepared: string[];
 }
 
@@ -44,6 +47,7 @@ export function runningChanges(
     starts,
     removed: notes,
     given: hotpluggedDevices(live, next, ran, vacated, gatedTaps),
+    addedNics: addedNics(live, ran),
     unprepared: unpreparedDisks(live, runs ?? ran),
   };
 }

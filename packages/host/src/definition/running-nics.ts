@@ -1,9 +1,10 @@
 /** The NICs of a running VM, and how the gate knows each of them. */
+import type { NicLink } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
 import { child } from "./disk-layers.ts";
 import { parseDomain } from "./parse-domain.ts";
 import { isStartedOutside } from "./prepare-definition.ts";
-import { readUuid } from "./read-definition.ts";
+import { readNic, readUuid } from "./read-definition.ts";
 import { isVmLink, tapName, vmMac, vmNumber } from "./vm-number.ts";
 import { attribute, devicesOf } from "./xml-elements.ts";
 
@@ -45,6 +46,20 @@ export function undefinedNics(running: Element, defined: Element, started: Eleme
   // An earlier version left a missing MAC address to libvirt, so such a NIC is known only by its tap.
   const isUnnamed = devicesOf(started, "interface").some((nic) => macOf(nic) === "");
   return nics.filter((nic) => !known.has(macOf(nic)) && !(isUnnamed && isVmLink(tapOf(nic))));
+}
+
+/** The links that NICs were attached or switched to since the start. A libvirt network's bridge differs between hosts. */
+export function addedNics(live: string, ran: string): NicLink[] {
+  const known = linksOf(ran).map(({ network, source }) => network ?? source);
+  return linksOf(live).filter(({ network, source }) => source !== "" && !known.includes(network ?? source));
+}
+
+function linksOf(xml: string): NicLink[] {
+  return devicesOf(parseDomain(xml, "the running VM"), "interface").map((nic) => {
+    const { kind, source } = readNic(nic);
+    const network = attribute(child(nic, "source"), "network");
+    return { kind, source, ...(network !== "" && { network }) };
+  });
 }
 
 export function nameOfNic(nic: Element): string {

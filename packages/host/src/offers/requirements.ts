@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
 import { posix } from "node:path";
+import type { NicLink } from "@quorate/contracts";
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
 import { parseDomain } from "../definition/parse-domain.ts";
 import { child, children, layersOf } from "../definition/disk-layers.ts";
@@ -45,6 +46,16 @@ export function requirementsOfDomain(domain: Element): Map<string, Requirement> 
     listeners,
   ].flatMap((of) => of(domain));
   return new Map(all.filter(({ name }) => name !== "").map((each) => [requirementKey(each), each]));
+}
+
+/** What a live migration needs for these NICs of a running VM, by key. */
+export function requirementsOfLinks(links: readonly NicLink[]): Map<string, Requirement> {
+  const all = links.flatMap(({ kind, source: name, network }): Requirement[] => {
+    if (network !== undefined) return [{ kind: "network", name: network, resolvedAs: null, portgroup: "" }];
+    if (kind.startsWith("direct")) return [{ kind: "interface", name }];
+    return kind.startsWith("bridge") ? [{ kind: "bridge", name, isOpenVswitch: kind !== "bridge" }] : [];
+  });
+  return new Map(all.map((each) => [requirementKey(each), each]));
 }
 
 function platform(domain: Element): Requirement[] {

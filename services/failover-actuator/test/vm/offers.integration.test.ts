@@ -2,6 +2,7 @@ import { type HostOffer, HostOfferSchema } from "@quorate/contracts";
 import type { HostResources, Verdict } from "@quorate/host/resources";
 import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { planForNetwork } from "../../src/vm/commands/plan-failures.ts";
 import { hugepagePools } from "../../src/vm/offers/hugepage-pools.ts";
 import { indexOffer, summariseOffers } from "../../src/vm/offers/offer-summary.ts";
 import { OwnOffer } from "../../src/vm/offers/own-offer.ts";
@@ -51,6 +52,31 @@ describe("three hosts", () => {
     two.libvirt.resources.missing.clear();
     two.components.offers.own.linksChanged();
     await until("the master knows it", () => four.components.vmLoop.master.lacks?.["vm1"] === undefined);
+  });
+
+  it("need the bridge of an attached NIC for a live migration only, and plan for its loss", async () => {
+    const [, four] = hosts;
+    await four.define("vm1", 1);
+    await until("it runs", () => four.state("vm1") === "running");
+    for (const host of hosts) if (host !== four) host.libvirt.resources.missing.add("br9");
+    const change = (from: string | RegExp, to: string) => {
+      for (const guest of four.libvirt.guests.values()) guest.xml = guest.xml.replace(from, to);
+      four.libvirt.changed();
+    };
+    const nic = `<interface type='bridge'><mac address='52:54:00:a1:3d:f9'/><source bridge='br9'/><target dev='vnet0'/></interface>`;
+    const { master } = four.components.vmLoop;
+    change("</devices>", `${nic}$&`);
+    await expect
+      .poll(() => master.lacks?.["vm1"], { timeout: 10_000 })
+      .toEqual([{ what: mentioning("br9"), nodes: [2, 8], only: "live" }]);
+    expect(JSON.stringify(master.planDrain(4, undefined))).toContain("br9");
+    expect(master.planWithout([4]).placed).toMatchObject([{ vm: "vm1" }]);
+    expect(JSON.stringify(await planForNetwork(four.components, { node: 4, device: "br9" }))).toContain(
+      "vm1",
+    );
+    change("br9", "vmbr0");
+    await until("it is withdrawn", () => master.lacks?.["vm1"] === undefined);
+    expect(four.logged.join()).not.toContain("other disks");
   });
 
   it("report for which VMs they would refuse a start, until they no longer would", async () => {

@@ -32,7 +32,8 @@ export async function planForNetwork(deps: PlanDeps, { node, device }: { node: N
     const record = deps.inventory.recordOf(vm);
     const runs = record?.started?.definition ?? record?.definition;
     const known = runs === undefined ? null : await deps.definitions.get(runs, [node]).catch(() => null);
-    const loss = deps.networks.lossFor(known?.parsed.nics ?? [], node, lost);
+    const nics = [...(known?.parsed.nics ?? []), ...(record?.started?.addedNics ?? [])];
+    const loss = deps.networks.lossFor(nics, node, lost);
     if (!loss.used.includes(device)) continue;
     cutOffAs.set(vm, loss.cutOffAs);
     if (loss.cutOff.length === 0) unnoticed.push(vm);

@@ -44,7 +44,7 @@ async function compare(
   const next = await definitions.find(record.definition, likelyHolders());
   const { arrivedWith } = record.started ?? {};
   const arrived = arrivedWith === undefined ? null : await definitions.text(arrivedWith, likelyHolders());
-  const { runs, starts, removed, given, unprepared } = runningChanges(
+  const { runs, starts, removed, given, unprepared, addedNics } = runningChanges(
     live,
     {
       ran: ran.xml,
@@ -59,6 +59,7 @@ async function compare(
   const isGiven =
     arrivedWith === undefined &&
     unprepared.join() === (record.started?.unprepared ?? []).join() &&
+    JSON.stringify(addedNics) === JSON.stringify(record.started?.addedNics ?? []) &&
     record.onlyByTool !== true &&
     removed.join() === (record.started?.removed ?? []).join() &&
     given.names.join() === (record.started?.given ?? []).join() &&
@@ -121,6 +122,7 @@ async function compare(
       ...(hasLocalDisk === true && { hasLocalDisk }),
       ...(ungated.length === 0 ? {} : { ungated }),
       ...(unprepared.length === 0 ? {} : { unprepared }),
+      ...(addedNics.length === 0 ? {} : { addedNics }),
       ...(removed.length === 0 ? {} : { removed }),
       ...(given.size === undefined ? {} : { size: given.size }),
     },

@@ -16,6 +16,7 @@ import {
   RejectedDefinitions,
   type Requirement,
   requirementsOf,
+  requirementsOfLinks,
   VALID_DEFINITION,
   type VmFirmware,
 } from "@quorate/host/resources";
@@ -82,7 +83,7 @@ export class OfferWatch {
   readonly #notes = new Map<string, Notes & { sharedMounts: string }>();
   /** The time at which each missing definition may be fetched again, by digest. */
   readonly #missing = new Map<string, number>();
-  /** The expiry time of each requirement key that was requested without a record. */
+  /** The expiry time of each requirement key that no stored definition has, such as those of attached NICs. */
   readonly #asked = new Map<string, number>();
   readonly #offers = new Map<NodeId, IndexedOffer>();
   /** When each host's offer may be fetched again. */
@@ -331,6 +332,12 @@ export class OfferWatch {
       // A VM that was redefined while running migrates with its old definition, and starts with the new one.
       needs[runningDigest === definition ? "both" : "start"].push(this.#needsOf(stored, definition));
       if (runningDigest !== definition) needs.live.push(this.#needsOf(stored, runningDigest));
+    }
+    for (const stored of managed) {
+      const links = stored.record.started?.addedNics;
+      if (links === undefined) continue;
+      const keys = this.#watchForAWhile(requirementsOfLinks(links));
+      needs.live.push({ ...this.#needsOf(stored, stored.record.definition), keys });
     }
     const outdated = managed.flatMap((stored) => {
       const nodes = this.#options.firmware.hostsWithoutState(stored);

@@ -3,11 +3,11 @@ import {
   BRIDGES_MAX,
   type ClusterConfig,
   type Network,
+  type NicLink,
   type NodeId,
   type PeersMessage,
 } from "@quorate/contracts";
 import type { VmsLoop } from "@quorate/core-vm";
-import type { VmDefinition } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 
 export interface NetworksOptions {
@@ -77,8 +77,8 @@ export class Networks {
    * - `cutOff`: the bridges on which it counts as unreachable.
    * - `cutOffAs`: the equivalent bridges on hosts that map its libvirt networks differently.
    */
-  lossFor(nics: VmDefinition["nics"], node: NodeId, lost: readonly Network[]) {
-    const bridgeAt = ({ source, network }: VmDefinition["nics"][number], at: NodeId) =>
+  lossFor(nics: readonly NicLink[], node: NodeId, lost: readonly Network[]) {
+    const bridgeAt = ({ source, network }: NicLink, at: NodeId) =>
       network === undefined ? source : this.#options.bridgeOf?.(network, at);
     const bridgesAt = (these: typeof nics, at: NodeId) => [
       ...new Set(these.flatMap((nic) => bridgeAt(nic, at) ?? [])),
@@ -105,7 +105,11 @@ export class Networks {
     for (const { vm, record } of Object.values(vmLoop.host.vms)) {
       if (record === null || record.released !== null) continue;
       const nics = definitions.peek(record.started?.definition ?? record.definition)?.parsed.nics ?? [];
-      const loss = this.lossFor(nics, vmLoop.host.config.node, lost);
+      const loss = this.lossFor(
+        [...nics, ...(record.started?.addedNics ?? [])],
+        vmLoop.host.config.node,
+        lost,
+      );
       for (const bridge of loss.used) used.add(bridge);
       if (loss.cutOff.length > 0) cutOff[vm] = loss.cutOff;
       if (loss.cutOffAs !== undefined) (cutOffAs ??= {})[vm] = loss.cutOffAs;
