@@ -225,9 +225,9 @@ export const checks: readonly Check[] = [
     kind: "tests",
     name: "hosts",
     suite: "system",
-    needs: ["root", "programs", "machines", "hosts"],
-    description: "the manual's steps and stock hosts' troubles on whole Debian systems",
-    timeoutMs: 24 * minuteMs,
+    needs: ["root", "programs", "machines", "hosts", "trixie"],
+    description: "the manual's steps, stock hosts' troubles and the twin test on whole Debian systems",
+    timeoutMs: 30 * minuteMs,
   },
   {
     kind: "tests",

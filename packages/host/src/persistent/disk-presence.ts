@@ -33,7 +33,7 @@ export class DiskPresence {
   readonly #context: HostContext;
   readonly #files: FileProbe;
   /** By VM. */
-  readonly #merged = new Map<string, string[]>();
+  readonly #dropped = new Map<string, string[]>();
   #listed: { stamp: string; volumes: ReadonlySet<string> | null } = { stamp: "", volumes: null };
 
   constructor(context: HostContext) {
@@ -63,34 +63,32 @@ export class DiskPresence {
   async deletedOverlays(xml: string, before: string): Promise<string[]> {
     const deleted: string[] = [];
     for (const { top, dropped } of droppedFiles(xml, before)) {
-      const merged = [...this.#merged.values()].flat();
-      const command = [
-        "perl",
-        "-e",
-        ONLY_FIRST_SCRIPT,
-        "--",
-        top,
-        ...dropped.filter((path) => !merged.includes(path)),
-      ];
-      const { exitCode } = await runTool(inHostMounts(this.#context), command, {
-        timeoutMs: LISTING_LIMIT_MS,
-      });
-      if (exitCode === 0) deleted.push(...dropped.slice(0, 1));
+      const known = [...this.#dropped.values()].flat();
+      const doubtful = dropped.filter((path) => !known.includes(path));
+      // Only a file beside them shows that their directory is mounted.
+      const isDeleted = top === null ? doubtful.length === 0 : await this.#existsAlone(top, doubtful);
+      if (isDeleted) deleted.push(...dropped.slice(0, 1));
     }
     return deleted;
   }
 
-  /**
-   * Takes the definitions around a merge. Its overlays count as deleted until the VM runs again: on NFS libvirt deletes them
-   * as the VM's user, who may not be allowed to.
-   */
-  noteMerge(vm: string, before: string, after: string): void {
-    const files = droppedFiles(after, before).flatMap(({ dropped }) => dropped);
-    this.#merged.set(vm, [...(this.#merged.get(vm) ?? []), ...files]);
+  async #existsAlone(file: string, others: readonly string[]): Promise<boolean> {
+    const command = ["perl", "-e", ONLY_FIRST_SCRIPT, "--", file, ...others];
+    const { exitCode } = await runTool(inHostMounts(this.#context), command, { timeoutMs: LISTING_LIMIT_MS });
+    return exitCode === 0;
   }
 
-  forgetMerges(vm: string): void {
-    this.#merged.delete(vm);
+  /**
+   * Takes the definitions around a merge or a revert. Its overlays count as deleted until the VM runs again: on NFS libvirt
+   * deletes them as the VM's user, who may not be allowed to, and a revert to an internal snapshot leaves them.
+   */
+  noteDropped(vm: string, before: string, after: string): void {
+    const files = droppedFiles(after, before).flatMap(({ dropped }) => dropped);
+    this.#dropped.set(vm, [...(this.#dropped.get(vm) ?? []), ...files]);
+  }
+
+  forgetDropped(vm: string): void {
+    this.#dropped.delete(vm);
   }
 
   /** Like `keepSnapshots`, except for the overlays that libvirt has merged and deleted. */

@@ -1,30 +1,55 @@
 /** What libvirt's external snapshots do to the images of a definition (ADR 93). */
+import type { SnapshotCatalog } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
-import { child, layersOf, pathOf } from "../definition/disk-layers.ts";
-import { parseDomain } from "../definition/parse-domain.ts";
+import { child, children, keyOfLayer, layersOf, pathOf, targetOf } from "../definition/disk-layers.ts";
+import { domainText, parseDomain } from "../definition/parse-domain.ts";
 import { disksOf, followDisks } from "../definition/running-disks.ts";
-import { attribute } from "../definition/xml-elements.ts";
+import { attribute, parseLibvirtXml } from "../definition/xml-elements.ts";
 import { restoreDisks } from "../storage/kinds.ts";
 import type { BackingImages } from "../storage/storage-kind.ts";
 import { SOURCE, topOf } from "./persistent-definition.ts";
 
 /**
- * Returns the stored definition with the files that libvirt is starting: an older layer in a revert, or an overlay that is
- * not stored yet. Returns null if they are the same, or not only files. Throws QuorateError DEFINITION_BROKEN.
+ * Returns the stored definition with the images that libvirt is starting: an older layer in a revert, or an overlay that is
+ * not stored yet. Returns null if they are the same, or if no snapshot explains them. Throws QuorateError DEFINITION_BROKEN.
  */
 export function withImagesOf(starting: string, stored: string): string | null {
-  const areFiles = replacedDisks(starting, stored).flat().every(hasFileOnTop);
-  return areFiles ? followDisks(stored, restoreDisks(starting), stored) : null;
+  const isExplained = replacedDisks(starting, stored).every(isSnapshotChange);
+  return isExplained ? followDisks(stored, restoreDisks(starting), stored) : null;
 }
 
-/** Lists each new top file of `xml`, with the files of `before` that a merge or a revert deletes to get there, top first. */
-export function droppedFiles(xml: string, before: string): { top: string; dropped: string[] }[] {
+/**
+ * Lists each new top image of `xml`, with the files of `before` that a merge or a revert drops to get there, top first.
+ * `top` is null if it is no file.
+ */
+export function droppedFiles(xml: string, before: string): { top: string | null; dropped: string[] }[] {
   return replacedDisks(xml, before)
-    .filter((pair) => pair.every(hasFileOnTop))
-    .map(([disk, old]) => {
-      const [[top = ""], chain] = [pathsOf(disk), pathsOf(old)];
-      return { top, dropped: chain.slice(0, Math.max(1, chain.indexOf(top))) };
-    });
+    .filter((pair) => hasFileOnTop(pair[1]) && isSnapshotChange(pair))
+    .map(([disk, old]) => ({
+      top: hasFileOnTop(disk) ? (pathsOf(disk)[0] ?? "") : null,
+      dropped: pathsOf(old).slice(0, Math.max(1, depthIn(old, disk))),
+    }));
+}
+
+/**
+ * Whether the current snapshot is an internal one of the new top images of `xml`. A revert to it drops the overlays of later
+ * snapshots without deleting them, and they no longer fit the images below.
+ */
+export function isInternalRevert(
+  xml: string,
+  before: string,
+  { entries, current }: SnapshotCatalog,
+): boolean {
+  const entry = entries.find(({ kind, name }) => kind === "snapshot" && name === current);
+  if (entry === undefined) return false;
+  const snapshot = parseLibvirtXml(entry.xml);
+  const disks = children(snapshot, "disks").flatMap((list) => children(list, "disk"));
+  const domain = child(snapshot, "domain");
+  if (domain === null || disks.some((disk) => attribute(disk, "snapshot") === "external")) return false;
+  const taken = ownDisksOf(domainText(domain));
+  return replacedDisks(xml, before).every(
+    ([disk, old]) => topOf(taken.get(targetOf(disk)) ?? old) === topOf(disk),
+  );
 }
 
 /** The backing file that a definition names for each of its images. */
@@ -41,12 +66,25 @@ export function namedBackingImages(domain: Element): BackingImages {
 }
 
 function replacedDisks(xml: string, before: string): [Element, Element][] {
-  const disks = (text: string) => disksOf(parseDomain(restoreDisks(text), SOURCE));
-  const known = disks(before);
-  return [...disks(xml)].flatMap(([target, disk]): [Element, Element][] => {
+  const known = ownDisksOf(before);
+  return [...ownDisksOf(xml)].flatMap(([target, disk]): [Element, Element][] => {
     const old = known.get(target);
     return old === undefined || topOf(old) === topOf(disk) ? [] : [[disk, old]];
   });
+}
+
+function ownDisksOf(xml: string): Map<string, Element> {
+  return disksOf(parseDomain(restoreDisks(xml), SOURCE));
+}
+
+/** Overlays are files, while the image below them may be on any storage. */
+function isSnapshotChange([disk, old]: [Element, Element]): boolean {
+  return (hasFileOnTop(disk) && hasFileOnTop(old)) || depthIn(old, disk) > 0 || depthIn(disk, old) > 0;
+}
+
+/** Where the chain of `disk` has the top image of `other`, or -1. */
+function depthIn(disk: Element, other: Element): number {
+  return layersOf(disk).findIndex((layer) => keyOfLayer(layer) === topOf(other));
 }
 
 function hasFileOnTop(disk: Element): boolean {

@@ -120,11 +120,12 @@ async function storeEdit(deps: ChangeDeps, step: Step<"store-edit">, xml: string
   const { vm, basedOn } = step;
   const live = await reader.liveXml(vm);
   const overlays = deps.wrapper.overlaysIn(xml);
+  const catalog = () => deps.persistent.catalog(step.uuid);
   const change: Partial<DomainBaseline> = { xml };
   let outcome: DomainOutcome = { kind: "done" };
   try {
     const edited = await editToStore(
-      { before: baselines.of(step).xml ?? xml, after: xml, live, overlays },
+      { vm, before: baselines.of(step).xml ?? xml, after: xml, live, overlays, catalog },
       deps.presence,
     );
     if (edited === null) {

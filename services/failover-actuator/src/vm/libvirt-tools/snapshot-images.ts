@@ -10,7 +10,7 @@ interface Deps {
   otherUserOf(parsed: VmDefinition): Promise<string | undefined>;
 }
 
-/** Gives the stored definition the images of an external snapshot, if its placement and its fence cover them too. */
+/** Gives the stored definition the images of an external snapshot, if its placement covers their storages. */
 export async function definitionToStart(
   deps: Deps,
   request: StartRequest,
@@ -21,9 +21,9 @@ export async function definitionToStart(
   const xml = withImagesOf(request.xml, stored.xml);
   if (xml === null) return stored;
   const parsed = deps.definitions.read(xml, request.vm);
-  // A file that needs no preparation is listed by its path.
-  const isCovered =
-    storagesOf(parsed).every((name) => name.startsWith("/") || storagesOf(stored.parsed).includes(name)) &&
-    (parsed.obstacles.length === 0 || stored.parsed.obstacles.length > 0);
+  // A file that needs no preparation is listed by its path. It may end the failover, as it does in a running VM's snapshot.
+  const isCovered = storagesOf(parsed).every(
+    (name) => name.startsWith("/") || storagesOf(stored.parsed).includes(name),
+  );
   return isCovered && (await deps.otherUserOf(parsed)) === undefined ? { xml, parsed } : stored;
 }

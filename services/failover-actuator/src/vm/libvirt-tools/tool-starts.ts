@@ -34,7 +34,7 @@ import { judgeStart } from "./start-obstacles.ts";
 interface Deps {
   readonly vmLoop: Pick<VmsLoop, "host" | "inventory" | "toHost">;
   readonly hypervisor: Pick<Hypervisor, "receive" | "resources" | "endOf" | "forgetEnd" | "persistentXml">;
-  readonly presence: Pick<DiskPresence, "noteMerge" | "forgetMerges">;
+  readonly presence: Pick<DiskPresence, "noteDropped" | "forgetDropped">;
   readonly ruleset: Pick<GateRuleset, "addVm">;
   readonly persistent: Pick<PersistentDomains, "awaitStart">;
   readonly definitions: Pick<Definitions, "get" | "read">;
@@ -133,7 +133,7 @@ export class ToolStarts {
         else if (starter === "tool" || onlyByTool !== true) return starter;
       }
       if (onlyByTool === true) return "nobody";
-      this.#deps.presence.forgetMerges(vm);
+      this.#deps.presence.forgetDropped(vm);
       await create();
       return "own";
     } finally {
@@ -149,9 +149,9 @@ export class ToolStarts {
     const done = new AbortController();
     const observe = async () => {
       const result = await persistent.awaitStart(uuid, AbortSignal.any([this.#closing.signal, done.signal]));
-      if (result === "started") presence.forgetMerges(vm);
+      if (result === "started") presence.forgetDropped(vm);
       if (result === "shut-down")
-        presence.noteMerge(vm, prepared, (await hypervisor.persistentXml([uuid])).get(uuid) ?? prepared);
+        presence.noteDropped(vm, prepared, (await hypervisor.persistentXml([uuid])).get(uuid) ?? prepared);
       if (result !== "gone") return result === "started" ? "tool" : "tool-ended";
       // libvirt may report a destroy during a monitor command as another end. A failure waits for the tool's next start.
       const hasRun = () => (hypervisor.endOf(vm) ?? "died") !== "died";

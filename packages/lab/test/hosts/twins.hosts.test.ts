@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { startTwinBed, type TwinBed } from "../src/soak/twins/bed.ts";
-import { SLOW_MIGRATION, type TwinStep } from "../src/soak/twins/operations.ts";
-import { runTwinRound } from "../src/soak/twins/round.ts";
-import type { TwinStorage } from "../src/soak/twins/twin.ts";
+import { startTwinBed, type TwinBed } from "../../src/soak/twins/bed.ts";
+import { SLOW_MIGRATION, type TwinStep } from "../../src/soak/twins/operations.ts";
+import { runTwinRound } from "../../src/soak/twins/round.ts";
+import type { TwinStorage } from "../../src/soak/twins/twin.ts";
 
 let bed: TwinBed;
 
@@ -23,7 +23,7 @@ describe.runIf(process.arch === "x64")("VMs beside and under Quorate behave as u
   });
   afterAll(() => bed?.hosts.stop());
 
-  it("in a slow migration, and with hot-plugged devices in a restore, a move and a failover", async () => {
+  it("on NBD: in a slow migration, with hot-plugged devices, and in a revert from an overlay", async () => {
     await expectNoDifference(1, "nbd", [
       { script: SLOW_MIGRATION },
       { script: "virsh attach-interface $vm bridge vmbr0 --model virtio --mac $mac:01 --live --config" },
@@ -33,6 +33,10 @@ describe.runIf(process.arch === "x64")("VMs beside and under Quorate behave as u
       { script: "virsh start $vm" },
       { disturbance: "move" },
       { disturbance: "power-cut" },
+      { script: "virsh detach-device $vm $dir/vdb.xml --live --config" },
+      { script: "virsh snapshot-create-as $vm internal" },
+      { script: "virsh snapshot-create-as $vm external --disk-only --diskspec vda,file=$dir/overlay" },
+      { script: "virsh snapshot-revert $vm internal --force" },
     ]);
   });
 
@@ -45,6 +49,10 @@ describe.runIf(process.arch === "x64")("VMs beside and under Quorate behave as u
       { script: "virsh snapshot-create-as $vm stopped --disk-only" },
       { script: "virsh snapshot-revert $vm stopped" },
       { script: "virsh snapshot-delete $vm stopped" },
+      { script: "virsh snapshot-create-as $vm internal" },
+      { script: "virsh snapshot-create-as $vm above --disk-only" },
+      { script: "virsh start $vm" },
+      { script: "virsh snapshot-revert $vm internal" },
       { script: "virsh start $vm" },
     ]);
   });
