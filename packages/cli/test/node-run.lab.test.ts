@@ -280,7 +280,8 @@ describe("quorate node run", () => {
   it("restarts each process that is killed, and no other", async () => {
     for (const [index, name] of NAMES.entries()) {
       const before = pids();
-      const killed = before[index] ?? 0;
+      const killed = before[index];
+      if (killed === undefined) throw new Error(`${name} does not run`);
       process.kill(killed, "SIGKILL");
       await until(`${name} again`, () => {
         const now = pids()[index];

@@ -36,6 +36,17 @@ export const ALLOWED = {
     result: "The VM can still be moved, and its drive is then empty.",
     script: "virsh domblklist $vm | grep /var/lib/libvirt/images/; virsh change-media $vm hdc --eject --live",
   },
+  unreachable: {
+    action: "taking or reverting to an external snapshot without a running guest, above a network disk",
+    result:
+      "Fails and leaves the VM off, because only the VM may connect to that disk. `virsh start` boots it with its data unchanged.",
+    error: /qemu-img create .*Could not open backing file: Failed to connect/,
+  },
+  rebooted: {
+    action: "a reboot with `<on_reboot>destroy</on_reboot>`",
+    result:
+      "The guest reboots, so that [a kernel panic does not leave it off](vm-health.md#let-a-guest-stay-off).",
+  },
   crashed: {
     action: "`checkpoint-list` after a crash",
     result:

@@ -137,7 +137,12 @@ const POWER = {
     active,
     ({ one }) => `virsh dump $vm $dir/core ${one("--live", "--memory-only")}; rm $dir/core`,
   ),
-  migrate: operation(20, active, ({ one }) => one(MIGRATE, SLOW_MIGRATION)),
+  // The twins that migrate would lose their checkpoints.
+  migrate: operation(
+    20,
+    (facts) => active(facts) && !hasCheckpoint(facts),
+    ({ one }) => one(MIGRATE, SLOW_MIGRATION),
+  ),
   managedsave: operation(
     18,
     active,
@@ -207,8 +212,9 @@ const DEFINITION = {
     (now) => `virsh iothreaddel $vm ${now.facts["config/iothreadids/iothread/@id"]} ${scope(now)}`,
   ),
   dommemstat: setting("dommemstat $vm --period 10"),
+  // `reboot destroy` is a listed difference.
   "set-lifecycle-action": setting(
-    "set-lifecycle-action $vm reboot destroy",
+    "set-lifecycle-action $vm crash preserve",
     "set-lifecycle-action $vm crash restart",
   ),
   blkdeviotune: setting("blkdeviotune $vm vda --total-iops-sec 1000"),

@@ -35,6 +35,8 @@ class Round {
   readonly #result: TwinRound = { steps: 0, differences: [], transcript: [], evidence: "" };
   /** Those of the plain twin. */
   #facts: Facts = {};
+  /** A listed difference has left the twins with different disks, which ends the round. */
+  #haveDiverged = false;
 
   constructor(bed: TwinBed, plan: RoundPlan, options: TwinOptions) {
     this.#bed = bed;
@@ -88,6 +90,7 @@ class Round {
       result.steps += 1;
       if ("disturbance" in step) await this.#disturb(step.disturbance);
       else await this.#type(step);
+      if (this.#haveDiverged) return await this.#requireBoot();
       // Most steps follow at once, as in a script, and some after a pause, as from a person.
       await sleep(chooser(`${this.#plan.seed} ${result.steps} pause`)(0, 0, 0, 0, REACTION_MS));
       await this.#compare();
@@ -96,6 +99,15 @@ class Round {
     if (!this.#areComparable()) return;
     await sleep(REACTION_MS);
     await this.#compare();
+  }
+
+  async #requireBoot(): Promise<void> {
+    const { managed } = this.#twins;
+    await sleep(REACTION_MS);
+    await managed.type("virsh start $vm");
+    const { "I/O errors": found } = await managed.observe(this.#result.steps);
+    if (found !== "0")
+      this.#record([{ role: "managed", fact: "I/O errors after a start", expected: "0", found }]);
   }
 
   /** After a difference in more than the XML, all further ones would only follow from it. */
@@ -109,14 +121,16 @@ class Round {
       commands.some((name) => script.includes(`virsh ${name} `));
     const [plain, unmanaged, managed] = await this.#each(async (twin) => {
       const { code, stderr } = await twin.type(script);
+      if (twin.role === "managed") this.#haveDiverged = ALLOWED.unreachable.error.test(stderr);
       if (code !== 0) this.#note(`${twin.role}: exit ${code}: ${stderr}`);
       else if (undo !== undefined && twin.role !== "managed" && isListed(ALLOWED.undone))
         await twin.type(undo);
       return { "exit code": String(code) };
     });
+    const isRefused = isListed(ALLOWED.refused) || this.#haveDiverged;
     this.#record([
       ...withRole("unmanaged", compareFacts(plain, unmanaged)),
-      ...withRole("managed", compareFacts(isListed(ALLOWED.refused) ? { "exit code": "1" } : plain, managed)),
+      ...withRole("managed", compareFacts(isRefused ? { "exit code": "1" } : plain, managed)),
     ]);
   }
 
