@@ -22,6 +22,11 @@ export type TwinRound = {
 
 /** Longer than Quorate takes to react to a tool, and to store its change. */
 const REACTION_MS = 3000;
+/**
+ * Faults of libvirt 11.3 itself, after which the plain twin no longer says what is right. Its daemon crashes in some deletions
+ * of snapshots, and after a revert it cannot change a medium until the VM is migrated.
+ */
+const PLAIN_FAULTS = /Disconnected from qemu:\S+ due to end of file|Tray of device \S+ is not open/;
 
 export async function runTwinRound(bed: TwinBed, plan: RoundPlan, options: TwinOptions): Promise<TwinRound> {
   return await new Round(bed, plan, options).run();
@@ -35,7 +40,7 @@ class Round {
   readonly #result: TwinRound = { steps: 0, differences: [], transcript: [], evidence: "" };
   /** Those of the plain twin. */
   #facts: Facts = {};
-  /** A listed difference has left the twins with different disks, which ends the round. */
+  /** A listed difference or a fault of libvirt has made the twins unequal, which ends the round. */
   #haveDiverged = false;
 
   constructor(bed: TwinBed, plan: RoundPlan, options: TwinOptions) {
@@ -104,7 +109,7 @@ class Round {
   async #requireBoot(): Promise<void> {
     const { managed } = this.#twins;
     await sleep(REACTION_MS);
-    await managed.type("virsh start $vm");
+    await managed.type("virsh start $vm || virsh resume $vm");
     const { "I/O errors": found } = await managed.observe(this.#result.steps);
     if (found !== "0")
       this.#record([{ role: "managed", fact: "I/O errors after a start", expected: "0", found }]);
@@ -121,7 +126,8 @@ class Round {
       commands.some((name) => script.includes(`virsh ${name} `));
     const [plain, unmanaged, managed] = await this.#each(async (twin) => {
       const { code, stderr } = await twin.type(script);
-      if (twin.role === "managed") this.#haveDiverged = ALLOWED.unreachable.error.test(stderr);
+      if (twin.role === "managed") this.#haveDiverged ||= ALLOWED.unreachable.error.test(stderr);
+      if (twin.role === "plain") this.#haveDiverged ||= PLAIN_FAULTS.test(stderr);
       if (code !== 0) this.#note(`${twin.role}: exit ${code}: ${stderr}`);
       else if (undo !== undefined && twin.role !== "managed" && isListed(ALLOWED.undone))
         await twin.type(undo);
