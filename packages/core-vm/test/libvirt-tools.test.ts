@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { type InstanceEnd, objectionToToolStart } from "../src/index.ts";
 import { HostBench, OURS, recordAt, running } from "./support/host-bench.ts";
 import { instance, record, TOKEN_US, withRunningVm } from "./support/master-bench.ts";
+import { CASES } from "./support/tool-start-cases.ts";
 
 function following(onShutdown?: VmRules["onShutdown"]): HostBench {
   const bench = running();
@@ -74,47 +75,8 @@ describe("a tool's start of a VM that counts as running", () => {
 });
 
 describe("a VM that only a tool may start", () => {
-  const waiting = { onlyByTool: true, revision: 2, released: { to: null } } as const;
-
-  it("is stopped once the tool has given up", () => {
-    const bench = following();
-    bench.copies = [];
-    bench.input({ kind: "tool-start", vm: "a", onlyByTool: true });
-    bench.run(TOKEN_US);
-    expect(bench.state.vms["a"]?.saved).toMatchObject({ wanted: "running", onlyByTool: true });
-    bench.input({ kind: "tool-done", vm: "a" });
-    bench.run(TOKEN_US);
-    expect(bench.state.vms["a"]?.saved?.wanted).toBe("stopped");
-    expect(bench.state.vms["a"]?.saved).not.toHaveProperty("onlyByTool");
-  });
-
-  it("does not fail over, because only its host knows its images", () => {
-    const master = withRunningVm({ onlyByTool: true });
-    master.fence(2);
-    master.advance([1, 3], 4 * TOKEN_US);
-    expect(master.codes).not.toContain("VM_PLACED");
-    expect(master.blockedFor()).toBe("VM_WAITS_FOR_TOOL");
-  });
-
-  it("is stopped by the next incarnation, and not booted by an order that was under way", () => {
-    const before = { ...recordAt({ term: 0, number: 0 }), ...waiting };
-    const bench = new HostBench([before]);
-    bench.run(1_200_000);
-    bench.assign([{ kind: "run", vm: "a", placement: OURS, record: before, waitUs: 0 }]);
-    bench.run(300_000);
-    expect(bench.done.filter(({ kind }) => kind === "start-copy")).toMatchObject([
-      { record: { wanted: "stopped", onlyByTool: true } },
-    ]);
-  });
-
-  it.each([
-    [{}, [2]],
-    [{ memoryMib: 1 }, []],
-  ])("is placed on its host or nowhere: %j", (change, hosts) => {
-    const master = withRunningVm();
-    master.hosts.set(2, { copies: [], records: [record(waiting)], change });
-    master.advance([1, 2, 3], 3 * TOKEN_US);
-    expect(master.runsAt()).toEqual(hosts);
+  it.each(Object.entries(CASES))("%s", (_rule, holds) => {
+    expect(holds()).toBe(true);
   });
 });
 

@@ -9,6 +9,7 @@ import {
 } from "../../src/index.ts";
 import { unpreparedDisks, withPreparedDisks } from "../../src/definition/hotplugged-disks.ts";
 import { definitionOf, prepared } from "../hypervisor/hypervisor-suite.ts";
+import { CASES } from "./attached-nic-cases.ts";
 
 const nic = (attributes: string, target: string, rest = "") =>
   `<interface type='${attributes}'><mac address='52:54:00:a1:3d:f9'/>${rest}<target dev='${target}'/></interface>`;
@@ -67,8 +68,8 @@ it("an attached Open vSwitch port bypasses the gate, even if the next start gate
   );
 });
 
-it("the gate covers the last tap after an earlier NIC was detached", () => {
-  expect(runningTaps(prepared("a", 1).replace(/(qv\w+)\.0/, "$1.2")).nicCount).toBe(3);
+it.each(Object.entries(CASES))("%s", (_rule, holds) => {
+  expect(holds()).toBe(true);
 });
 
 it("an attached disk and an inserted medium are prepared for the VM's next process", () => {

@@ -77,6 +77,9 @@ describe("the VM gate on this kernel", () => {
       gate = world.gate();
       expect(await gate.load([ALPHA, BETA], STORAGE)).toMatchObject([{ vm: "alpha" }]);
       await open(60_000_000);
+      await open(60_000_000, [ALPHA]);
+      expect(await reaches()).toBe(false);
+      await open(60_000_000);
       expect(await reaches()).toBe(true);
       expect(await gate.closeGate(["beta"])).toMatchObject({ outcome: "confirmed" });
       expect(await reaches()).toBe(false);

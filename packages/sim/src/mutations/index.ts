@@ -1,3 +1,4 @@
+import { ATTACHED_NIC_GUARDS } from "./attached-nics.ts";
 import { COMMAND_GUARDS } from "./commands.ts";
 import { DISKS } from "./disks.ts";
 import { EXTENSION_GUARDS } from "./extensions.ts";
@@ -16,6 +17,7 @@ import { LOST_CACHE_GUARDS } from "./lost-cache.ts";
 import { REPLICATION_GUARDS } from "./replication.ts";
 import { SLOW_STEP_GUARDS } from "./slow-steps.ts";
 import { STORAGE_GUARDS } from "./storage.ts";
+import { TOOL_START_GUARDS } from "./tool-starts.ts";
 import { TOOL_GUARDS } from "./tools.ts";
 import { TWO_HOSTS_GUARDS } from "./two-hosts.ts";
 import { UNCHANGED_MESSAGE_GUARDS } from "./unchanged-messages.ts";
@@ -46,4 +48,6 @@ export const MUTATIONS: readonly Mutation[] = [
   ...REPLICATION_GUARDS,
   ...LOST_CACHE_GUARDS,
   ...TOOL_GUARDS,
+  ...TOOL_START_GUARDS,
+  ...ATTACHED_NIC_GUARDS,
 ];

@@ -14,6 +14,8 @@ const CASE_FILES: Record<string, string> = {
   "message-cases": "packages/core-vm/test/support/message-cases.ts",
   "record-cases": "packages/core-vm/test/support/record-cases.ts",
   "unmanaged-cases": "packages/core-vm/test/support/unmanaged-cases.ts",
+  "tool-start-cases": "packages/core-vm/test/support/tool-start-cases.ts",
+  "attached-nic-cases": "packages/host/test/definition/attached-nic-cases.ts",
   "extension-cases": "packages/core-failover/test/extension-cases.ts",
 };
 const RECORDS_STEPS = 400;

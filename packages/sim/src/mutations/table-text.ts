@@ -93,7 +93,7 @@ export function pageOf(
 
 const SETTLED = `## Mutations that no invariant catches
 
-These were run like the others and were not caught. Each entry says why: another check covers the case, or the check
-protects something that no invariant describes.
+The simulator does not catch these. Each entry says why: another check covers the case, the check protects something
+that no invariant describes, or only a test outside the simulator reaches it.
 
 `;
