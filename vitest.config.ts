@@ -1,6 +1,8 @@
 // A test file's suffix decides which project runs it: NAME.test.ts is a unit test, and NAME.PROJECT.test.ts belongs to PROJECT.
+import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
+import { parseEnv } from "node:util";
 import { defineConfig, type TestUserConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
@@ -39,9 +41,16 @@ const pure = {
   hookTimeout: 60_000,
 };
 
+const nodeFlags = parseEnv(readFileSync(join(import.meta.dirname, "deploy/setup/node-flags.env"), "utf8"));
+
 const suffixed: Record<string, TestUserConfig> = {
-  // The timeout allows for running in the background, with a tenth of a core.
-  simulation: { ...pure, testTimeout: 900_000, hookTimeout: 900_000 },
+  simulation: {
+    ...pure,
+    execArgv: nodeFlags["SIMULATOR_FLAGS"]?.split(/\s+/) ?? [],
+    // The timeout allows for running in the background, with a tenth of a core.
+    testTimeout: 900_000,
+    hookTimeout: 900_000,
+  },
   integration: parallel,
   privileged: parallel,
   smoke: serial(120_000),
