@@ -141,6 +141,8 @@ export type FaultKind =
   | { kind: "vm-command"; vm: string; command: VmCommand; via: NodeRef }
   /** Another program acts on a domain, wherever it is. Unmanaged ones are named plain1, plain2, … */
   | { kind: "vm-tool"; vm: string; action: ToolAction }
+  /** Another program runs a transient domain with the VM's name and another UUID. */
+  | { kind: "vm-name-taken"; vm: string; node: NodeRef }
   /** The operator runs `vm release`, or `vm release --undo`. */
   | { kind: "vm-release"; vm: string; isUndo?: true }
   /** The operator runs `node reboot --all`, or cancels that. */

@@ -89,15 +89,13 @@ export class ReadmissionChecker {
    * has never run, and resuming it would be caught as INV-3.
    */
   private duplicateInstance(returned: Host): string | null {
-    for (const [vm, { state }] of returned.vmKernel?.instances ?? []) {
-      if (state === "incoming" || state === "incoming-complete") continue;
-      for (const other of this.world.hosts.values())
-        if (
-          other !== returned &&
-          other.nodeGates.open &&
-          other.vmKernel?.instances.get(vm)?.state === "running"
-        )
-          return vm;
+    for (const [vm, { state, hasOtherUuid }] of returned.vmKernel?.instances ?? []) {
+      if (state === "incoming" || state === "incoming-complete" || hasOtherUuid === true) continue;
+      for (const other of this.world.hosts.values()) {
+        const instance = other.vmKernel?.instances.get(vm);
+        const runsVm = instance?.state === "running" && instance.hasOtherUuid !== true;
+        if (other !== returned && other.nodeGates.open && runsVm) return vm;
+      }
     }
     return null;
   }

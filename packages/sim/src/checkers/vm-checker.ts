@@ -66,7 +66,8 @@ export class VmChecker {
    */
   private mayAct({ id, up, vmKernel: kernel }: Host, vm: string): boolean {
     if (!up || kernel === null) return false;
-    const state = kernel.instances.get(vm)?.state;
+    const instance = kernel.instances.get(vm);
+    const state = instance?.hasOtherUuid === true ? undefined : instance?.state;
     const onlyReceives =
       state === undefined
         ? this.expected.has(`${vm} ${id}`)
@@ -99,7 +100,7 @@ export class VmChecker {
       for (const other of this.world.hosts.values()) {
         const instance =
           other.up && !exempt.includes(other.id) ? other.vmKernel?.instances.get(order.vm) : undefined;
-        if (instance === undefined || !other.nodeGates.open) continue;
+        if (instance === undefined || instance.hasOtherUuid === true || !other.nodeGates.open) continue;
         this.world.checker.violate(
           "INV-4",
           `node ${master.id}, master of term ${assignment.term}, gives ${order.vm} to node ${assignment.to}` +

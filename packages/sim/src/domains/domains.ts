@@ -178,7 +178,7 @@ export class Domains {
       const digest = definitions.get(name);
       return {
         name,
-        uuid: uuidOfName(name),
+        uuid: uuidOfName(this.kernel.instances.get(name)?.hasOtherUuid === true ? `other ${name}` : name),
         persistent: digest !== undefined,
         autostart: false,
         hasSavedState: savedStates.has(name),

@@ -38,6 +38,21 @@ const unmanaged = following(
   },
 );
 
+const takenNames = following(
+  "tools-taken-names",
+  "Unmanaged domains on one host have the VMs' names. A VM is sent there, that host is cut off, and the VMs' host fails.",
+  (round) => {
+    const { host, master, other } = gather(round);
+    const node = round.random.pick([master, other]);
+    for (const vm of VMS) round.at(AT + 4, { kind: "vm-name-taken", vm, node });
+    round.at(AT + 6, { kind: "vm-move", vm: "vm1", to: node });
+    round.isolate(AT + 9, node, 3);
+    round.expectStarts(AT + 4, AT + 18, 0);
+    round.powerCut(AT + 19, host, 14);
+    round.expectStarts(AT + 19, AT + 32, 1);
+  },
+);
+
 const holds = following(
   "tools-holds",
   "Disks are held while their guest still shuts down, and a VM is started just after its hold has ended.",
@@ -110,6 +125,7 @@ const interruptedReboot = following(
 
 export const toolGenerators: readonly Generator[] = [
   unmanaged,
+  takenNames,
   holds,
   edits,
   rollingReboot,

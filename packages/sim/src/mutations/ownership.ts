@@ -9,7 +9,7 @@ export const OWNERSHIP_GUARDS = guards({
   "second-instance-has-the-uuid": {
     rule: "Only a domain with the VM's UUID is a second instance.",
     edits: edit(UNMANAGED, "domain.identity === undefined && ", ""),
-    attempts,
+    attempts: [seedsOf("tools-taken-names", 2), ...attempts],
   },
   "second-instance-needs-an-order": {
     rule: "A domain becomes a second instance only by the master's order.",

@@ -221,16 +221,15 @@ export class VmActor {
     this.domains.prepareHold(step.vm, (isReady) => (isReady ? execute() : answer(failed("MACHINE_BUSY"))));
   }
 
-  /** As in the real driver. A name has one UUID here, which each of its definitions therefore proves. */
+  /** As in the real driver. All definitions of a name have the same UUID here. */
   private identified(seen: SeenInstance): SeenInstance {
     const { loop, hypervisor } = this;
     const known = identityOf(loop.host, seen.vm, loop.inventory.recordOf(seen.vm));
     if (known === null) return { ...seen, identity: "unknown" };
-    if (known.definitions.length > 0) return seen;
+    const instance = hypervisor.kernel.instances.get(seen.vm);
+    if (known.definitions.length > 0 && instance?.hasOtherUuid !== true) return seen;
     if (known.isComplete) return { ...seen, identity: "other" };
-    return hypervisor.kernel.instances.get(seen.vm)?.isPlain === true
-      ? { ...seen, identity: "unknown" }
-      : seen;
+    return instance?.isPlain === true ? { ...seen, identity: "unknown" } : seen;
   }
 
   private checkAssignment(assignment: VmAssignment): void {

@@ -3,7 +3,7 @@ import type { Node } from "../host/node.ts";
 import type { Answer } from "../records/commands.ts";
 import type { FaultKind, NodeRef } from "../schedule.ts";
 import { startGuestWrites } from "./hypervisor.ts";
-import { useTool } from "./tools.ts";
+import { takeName, useTool } from "./tools.ts";
 import type { World } from "../world/world.ts";
 
 type VmFault = Extract<
@@ -66,6 +66,10 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     }
     case "vm-tool":
       return useTool(world, action.vm, action.action);
+    case "vm-name-taken": {
+      const host = resolve(action.node);
+      return host !== null && takeName(host, action.vm);
+    }
     case "vm-release":
       return release(world, action);
     case "vm-move": {

@@ -16,6 +16,8 @@ export type GuestInstance = {
   hold?: string | undefined;
   /** It is the process of an unmanaged domain, and no gate holds it. */
   isPlain?: true;
+  /** That domain has only the name of a managed VM. */
+  hasOtherUuid?: true;
 };
 
 /** Another program's start that waits in the start guard. */

@@ -34,6 +34,14 @@ export function useTool(world: World, vm: string, action: ToolAction): boolean {
   return true;
 }
 
+/** Starts an unmanaged domain with the VM's name. libvirt refuses that on a host that has the VM's own domain. */
+export function takeName({ up, disk, vmKernel: kernel }: Node, vm: string): boolean {
+  if (!up || kernel === null || disk.definitions.has(vm) || kernel.instances.has(vm)) return false;
+  kernel.instances.set(vm, { ...plainInstance(), state: "running", hasOtherUuid: true });
+  kernel.notifyChanged();
+  return true;
+}
+
 function isOfDefinition(action: ToolAction): action is Edit | "undefine" {
   return ["edit", "add-device", "bad-edit", "undefine"].includes(action);
 }

@@ -148,6 +148,7 @@ export function applyFault(world: World, action: FaultKind): boolean {
       world.domainChecker.expectStored();
       return true;
     case "vm-tool":
+    case "vm-name-taken":
     case "vm-release":
     case "vm-end":
     case "vm-pause":
