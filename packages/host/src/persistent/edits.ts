@@ -34,6 +34,6 @@ export async function editToStore(
   }
   // Nothing shows that the snapshot was merged, and `vm define` would silently put it back on top.
   const message =
-    "It drops an external snapshot of a stopped VM. Its overlay may still have data. If that is merged, delete it and repeat the edit.";
+    "It drops an external snapshot of a stopped VM. Its overlay may still have data. If that is merged, delete it and repeat the edit. If the image below is no file, forget the VM and define it again instead.";
   throw new QuorateError("UNSAFE", message, "");
 }

@@ -96,7 +96,7 @@ class Round {
       if ("disturbance" in step) await this.#disturb(step.disturbance);
       else await this.#type(step);
       if (this.#haveDiverged) return await this.#requireBoot();
-      // Most steps follow at once, as in a script, and some after a pause, as from a person.
+      // Most steps follow as soon as the twins are equal, and some after a pause, as from a person.
       await sleep(chooser(`${this.#plan.seed} ${result.steps} pause`)(0, 0, 0, 0, REACTION_MS));
       await this.#compare();
       if (pending.length === 0) pending.push(...this.#plan.next(result.steps + 1, this.#facts));
@@ -106,13 +106,17 @@ class Round {
     await this.#compare();
   }
 
+  /** The guest must go on with the images that it had before the step. */
   async #requireBoot(): Promise<void> {
     const { managed } = this.#twins;
     await sleep(REACTION_MS);
     await managed.type("virsh start $vm || virsh resume $vm");
-    const { "I/O errors": found } = await managed.observe(this.#result.steps);
-    if (found !== "0")
-      this.#record([{ role: "managed", fact: "I/O errors after a start", expected: "0", found }]);
+    const found = await managed.observe(this.#result.steps);
+    const isRequired = ({ fact }: Difference) =>
+      /^I\/O errors|^config\/devices\/disk\/source\/@file/.test(fact);
+    this.#record(
+      withRole("managed", compareFacts({ ...this.#facts, "I/O errors": "0" }, found).filter(isRequired)),
+    );
   }
 
   /** After a difference in more than the XML, all further ones would only follow from it. */
