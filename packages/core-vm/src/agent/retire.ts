@@ -38,7 +38,8 @@ export function retire(context: VmContext, facts: VmFacts, why: string): void {
     const gone = (facts.instance.isGone === true || isNameTaken(context.state, facts.vm)) && {
       isGone: true as const,
     };
-    const reason = reasonToDestroy(facts, why);
+    const aside = isNameTaken(context.state, facts.vm) ? ". The other domain of that name is left alone" : "";
+    const reason = reasonToDestroy(facts, why + aside);
     orderInterruption(context, instanceKey(facts.vm), {
       kind: "destroy-copy",
       vm: facts.vm,
