@@ -21,9 +21,9 @@ export function withLayers(script: string): string {
   return FUNCTIONS + script;
 }
 
-export function defineLayers(directory: string, firmware: string): string {
+export function defineLayers(directory: string, firmware: string, { hasAppArmor = true } = {}): string {
   const disk = { type: "file", source: `<source file='${directory}/layers.qcow2'/>` } as const;
-  const xml = domainXml({ name: "layers", disk, hasAppArmor: true, firmware }).replace("'raw'", "'qcow2'");
+  const xml = domainXml({ name: "layers", disk, hasAppArmor, firmware }).replace("'raw'", "'qcow2'");
   return withLayers(`qemu-img create -f qcow2 ${directory}/layers.qcow2 64M
 quorate vm define --stopped - <<'END'\n${xml}END\nis stopped`);
 }
