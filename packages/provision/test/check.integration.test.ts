@@ -204,7 +204,7 @@ describe("the check of a running cluster", () => {
     });
     const plans = ["a", "b"].flatMap((host) => readVmPlan(host, text) ?? []);
     expect(checkCluster({ ...checkedAfter(), plans })).toMatchObject([
-      { host: "a", what: "has web, which could not run elsewhere: Its disk lies there" },
+      { host: "a", what: expect.stringMatching(/^has web, .*If this host failed.*Its disk lies there/) },
     ]);
   });
 });

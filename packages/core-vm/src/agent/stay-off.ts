@@ -52,7 +52,8 @@ export function staysOff(context: VmContext, facts: VmFacts, how: InstanceEnd): 
   if (leaving !== null || (kind !== "run" && kind !== "migrate")) return false;
   if (!samePlacement(instance?.placement, record.placement)) return false;
   facts.record = { ...record, wanted: "stopped", revision: record.revision + 1 };
-  const message = `${vm} ${STOPS[how]}. To start it: quorate vm start ${quotedForShell(vm)}`;
+  const action = how === "saved" ? "boot it without that memory" : "start it";
+  const message = `${vm} ${STOPS[how]}. To ${action}: quorate vm start ${quotedForShell(vm)}`;
   context.recordReason("VM_STAYS_OFF", message, { vm });
   return true;
 }

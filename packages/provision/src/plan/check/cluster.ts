@@ -207,7 +207,7 @@ function findVms({ plans, members }: Checked, hosts: HostNames, fault: AddFindin
       reported.add(vm);
       const remedy = `For the details: quorate plan --if ${failure}`;
       const why = hosts.keeping([vm]).inText(reason.message);
-      const what = `has ${vm}, which could not run elsewhere: ${why.replace(/\.$/, "")}`;
+      const what = `has ${vm}, which could not run elsewhere. If this host failed, Quorate would report: "${why}"`;
       fault("MACHINE_BUSY", host, what, remedy);
     }
   }
