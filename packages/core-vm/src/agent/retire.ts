@@ -35,10 +35,11 @@ export function retire(context: VmContext, facts: VmFacts, why: string): void {
     return killIfBlocked(context, facts, reasonToDestroy(facts, why));
   if (context.state.operations[killKey(facts.vm)] !== undefined) return;
   if (!facts.destroyed) {
-    const gone = (facts.instance.isGone === true || isNameTaken(context.state, facts.vm)) && {
+    const hasNamesake = isNameTaken(context.state, facts.vm);
+    const gone = (facts.instance.isGone === true || hasNamesake) && {
       isGone: true as const,
     };
-    const aside = isNameTaken(context.state, facts.vm) ? ". The other domain of that name is left alone" : "";
+    const aside = hasNamesake ? ". The other domain of that name is left alone" : "";
     const reason = reasonToDestroy(facts, why + aside);
     orderInterruption(context, instanceKey(facts.vm), {
       kind: "destroy-copy",

@@ -35,7 +35,7 @@ import { StartPreparation } from "./start-preparation.ts";
 import { queryStates } from "./state-query.ts";
 import { isTestDomain } from "./test-domains.ts";
 import { withFile } from "./with-file.ts";
-import { linesOf, SYSTEM_URI, virsh } from "./virsh.ts";
+import { linesOf, SYSTEM_URI } from "./virsh.ts";
 import { MacAnnouncements } from "./mac-announcements.ts";
 import { isInContainer } from "../tools/host-mounts.ts";
 import { JOBS_TIMEOUT_MS, LibvirtClient } from "./libvirt-client.ts";
