@@ -7,6 +7,7 @@ import { restoreDisks } from "../storage/kinds.ts";
 import { queryActive } from "./state-query.ts";
 import { isTestDomain } from "./test-domains.ts";
 import { isAmbiguousName, linesOf, virshOfDomain } from "./virsh.ts";
+import { VirshSession } from "./virsh-session.ts";
 import type { LibvirtClient } from "./libvirt-client.ts";
 
 export async function liveDomains(libvirt: LibvirtClient, names: readonly string[]): Promise<LiveVm[]> {
@@ -25,10 +26,10 @@ export async function liveDomains(libvirt: LibvirtClient, names: readonly string
 
 export async function listDefinitions(libvirt: LibvirtClient): Promise<KnownDomain[]> {
   const domains = await listDomains(libvirt);
-  const texts = await persistentXml(
-    libvirt,
-    domains.map(({ uuid }) => uuid),
-  );
+  // Passwords need a full connection. In a trial it must not outlast the command that has asked for them.
+  const session = new VirshSession(libvirt.context, libvirt.options());
+  const uuids = domains.map(({ uuid }) => uuid);
+  const texts = await persistentXml(session, uuids).finally(() => session.close());
   return domains.flatMap((domain) => {
     const xml = texts.get(domain.uuid);
     return xml === undefined ? [] : { ...domain, xml };
@@ -41,10 +42,10 @@ export async function listDomains(libvirt: LibvirtClient): Promise<ListedDomain[
 }
 
 export async function persistentXml(
-  libvirt: LibvirtClient,
+  session: VirshSession,
   uuids: readonly string[],
 ): Promise<Map<string, string>> {
-  const found = await domainXml(libvirt.fullSession, uuids, "--inactive --security-info");
+  const found = await domainXml(session, uuids, "--inactive --security-info");
   return new Map(found.map((xml) => [uuidOf(xml) ?? "", xml]));
 }
 

@@ -153,7 +153,7 @@ class RealHypervisor implements Hypervisor {
   }
 
   persistentXml(uuids: readonly string[]): Promise<Map<string, string>> {
-    return persistentXml(this.#libvirt, uuids);
+    return persistentXml(this.#libvirt.fullSession, uuids);
   }
 
   async undefine(uuid: string): Promise<void> {
