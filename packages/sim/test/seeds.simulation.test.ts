@@ -81,6 +81,11 @@ describe("the whole cluster under faults", () => {
     ],
   ])("seed %i of %s: %s", (seed, generator) => mustHold({ seed, generator, nodes: 3 }));
 
+  test.each([[770_769, "a VM that is stopped at the end of its live migration keeps a domain"]])(
+    "default seed %i: %s",
+    (seed) => mustHold({ seed }),
+  );
+
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {
     for (let seed = SEED; seed < SEED + SEEDS; seed += 1) await mustHold({ seed });
   });

@@ -29,5 +29,9 @@ export function planImageCommand(
   if (objection !== null) return { objection };
   if (stored === undefined || !belongsTo(host.config.node, stored))
     return { objection: "it does not belong to this host" };
+  if (!needsHold && (stored.record.released?.to ?? null) !== null)
+    return {
+      objection: "it was stopped during a live migration, whose target may still have them. Start it once",
+    };
   return needsHold ? "hold" : "pass";
 }

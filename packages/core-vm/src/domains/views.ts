@@ -24,7 +24,9 @@ export interface ViewSources {
 /** A VM that is stopped belongs to its last host. A hold opens its gates, so no host has its domain meanwhile. */
 export function belongsTo(own: NodeId, { node, record }: StoredRecord): boolean {
   if (isHeld(record)) return false;
-  return node === own && record.wanted !== "undefined" && (record.released?.to ?? null) === null;
+  // A stop at the very end of a live migration leaves the source's record as the newest.
+  const hasLeft = record.wanted === "running" && (record.released?.to ?? null) !== null;
+  return node === own && record.wanted !== "undefined" && !hasLeft;
 }
 
 /** Whether libvirt may have a definition that this host has written. A release that has failed leaves a baseline without one. */

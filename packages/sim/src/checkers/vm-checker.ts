@@ -1,4 +1,4 @@
-import { type NodeId, quorumOf, type VmAssignment } from "@quorate/contracts";
+import { newestRecordOf, type NodeId, quorumOf, type VmAssignment, type VmRecord } from "@quorate/contracts";
 import type { VmStep } from "@quorate/core-vm";
 import type { Checker } from "./checker.ts";
 import type { CommandChecker, PlacingMaster } from "./command-checker.ts";
@@ -160,7 +160,7 @@ export class VmChecker {
       wanted = isInitial ? "running" : "undefined",
       hold,
       handedBack,
-    } = this.world.commandChecker?.recordOf(vm) ?? {};
+    } = this.desiredRecord(hosts, vm) ?? {};
     const instanceOn = ({ up, vmKernel }: Host) => (up ? vmKernel?.instances.get(vm) : undefined);
     if (wanted === "running") {
       const at = hosts.filter((host) => host.serves(vm) && instanceOn(host)?.hold === undefined);
@@ -188,14 +188,29 @@ export class VmChecker {
       ...this.whyUnsettled(hosts, vm, true),
       ...this.whyUnsettled(hosts, otherNameOf(vm), false),
     ]);
-    // A confirmation is not worth a barrier, so it waits for as long as a quorum needs the witness.
+    return commandChecker !== null && this.canConfirm(hosts)
+      ? [...ofVms, ...commandChecker.unconfirmed()]
+      : ofVms;
+  }
+
+  /** A stop by a tool is only in its host's record until it is confirmed. */
+  private desiredRecord(hosts: readonly Host[], vm: string): VmRecord | undefined {
+    const committed = this.world.commandChecker?.recordOf(vm);
+    if (committed?.wanted !== "running" || this.canConfirm(hosts)) return committed;
+    const stored = hosts.flatMap(({ id, disk }) =>
+      disk.vmInventory.records.flatMap((record) => (record.vm === vm ? { node: id, record } : [])),
+    );
+    const newest = newestRecordOf(stored)?.record;
+    return newest?.wanted === "stopped" && newest.applied === committed.applied ? newest : committed;
+  }
+
+  /** A confirmation is not worth a barrier, so it waits for as long as a quorum needs the witness. */
+  private canConfirm(hosts: readonly Host[]): boolean {
     const { nodes, totalVotes } = configOf(newestRevision(hosts).text);
     const votes = nodes.reduce(
       (sum, node) => sum + (this.world.hosts.get(node.id)?.up === true ? node.votes : 0),
       0,
     );
-    return commandChecker === null || votes < quorumOf(totalVotes)
-      ? ofVms
-      : [...ofVms, ...commandChecker.unconfirmed()];
+    return votes >= quorumOf(totalVotes);
   }
 }
