@@ -17,13 +17,15 @@ export const ALLOWED = {
   added: {
     action: "`dumpxml`",
     result:
-      "Also has the VM's own user in `<seclabel>`, the names of its taps, `error_policy='stop'` for fenced disks, and `startupPolicy='optional'` for media.",
+      "Also has the VM's own user in `<seclabel>`, the names of its taps, backing images that libvirt leaves to the images' headers, `error_policy='stop'` for fenced disks, and `startupPolicy='optional'` for media.",
     facts: [
       /^\w+\/seclabel/,
       /\/interface[^/]*\/target\/@dev$/,
       /\/driver\/@r?error_policy$/,
       /\/source\/@startupPolicy$/,
     ],
+    /** These may differ only where the plain twin has none. */
+    further: /^config\/.*\/backingStore\//,
   },
   unprepared: {
     action: "attaching a disk without `error_policy='stop'`",

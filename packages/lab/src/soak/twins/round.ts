@@ -162,7 +162,9 @@ class Round {
     let differences: TwinDifference[] = [];
     const isNew = ({ role, fact }: TwinDifference) =>
       !this.#result.differences.some((known) => known.role === role && known.fact === fact);
-    const isUnlisted = ({ fact }: Difference) => !ALLOWED.added.facts.some((pattern) => pattern.test(fact));
+    const isUnlisted = ({ fact, expected }: Difference) =>
+      !ALLOWED.added.facts.some((pattern) => pattern.test(fact)) &&
+      !(expected === undefined && ALLOWED.added.further.test(fact));
     const areEqual = async () => {
       const [plain, unmanaged, managed] = await this.#each((twin) => twin.observe(this.#result.steps));
       this.#facts = plain;
