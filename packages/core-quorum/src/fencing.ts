@@ -54,7 +54,9 @@ export function evaluateFences(state: QuorumState, nowUs: number): Reason[] {
   for (const node of absentNodes(state)) {
     const fencing = fencingOf(state, node);
     if (fencing.fencedAtUs !== null) continue;
-    const own = Math.max(state.lastGrants.get(node)?.atUs ?? state.startedAtUs, state.otherStoppedAtUs);
+    // A master may be outside its own view, and its vote has counted for its own lease.
+    const grantedUs = node === durable.node ? state.lastOwnGrantUs : (state.lastGrants.get(node)?.atUs ?? 0);
+    const own = Math.max(grantedUs, state.startedAtUs, state.otherStoppedAtUs);
     const lastGrantUs = -quorumValue(electoratesOf(state), (voter) => {
       if (voter === durable.node) return -own;
       const report = fencing.reports.get(voter);

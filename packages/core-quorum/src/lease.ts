@@ -64,7 +64,9 @@ export function renewLeases(state: QuorumState): void {
     if (voter === node) return grantsSelf ? ownEndUs : Number.NEGATIVE_INFINITY;
     return state.grantedBy.get(voter) ?? Number.NEGATIVE_INFINITY;
   });
-  if (endUs > state.nodeLeaseEndUs) state.nodeLeaseEndUs = endUs;
+  if (endUs <= state.nodeLeaseEndUs) return;
+  state.nodeLeaseEndUs = endUs;
+  if (grantsSelf) state.lastOwnGrantUs = state.lastNameUs;
 }
 
 /**

@@ -155,6 +155,8 @@ export type QuorumState = {
   hostProblem: HostProblem | null;
   hostProblemSinceUs: number;
   lastNameUs: number;
+  /** The voter state that this node had last granted itself when its node lease grew. */
+  lastOwnGrantUs: number;
   /** When this process last sent a voter state, and when the next is due if nothing changes. */
   lastVoterStateUs: number;
   nextVoterStateUs: number;
@@ -348,6 +350,7 @@ export function startQuorum(
     hostProblem: null,
     hostProblemSinceUs: start.nowUs,
     lastNameUs: 0,
+    lastOwnGrantUs: 0,
     lastVoterStateUs: 0,
     lastVoterStateTokenUs: timing.tokenUs,
     nextVoterStateUs: 0,
