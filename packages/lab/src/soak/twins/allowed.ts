@@ -49,11 +49,19 @@ export const ALLOWED = {
     result:
       "The guest reboots, so that [a kernel panic does not leave it off](vm-health.md#let-a-guest-stay-off).",
   },
-  crashed: {
-    action: "`checkpoint-list` after a crash",
+  reset: {
+    action: "the first block job or snapshot after the host has lost its lease",
     result:
-      "Empty. Plain libvirt keeps the checkpoints, although [they are useless](vm-disks.md#incremental-backups).",
+      "Fails with an I/O error if the guest has not used a network image since, because the fence has reset its connection. Repeat it.",
+    error: /Input\/output error/,
+  },
+  crashed: {
+    action: "`checkpoint-list` after a crash or a revert",
+    result:
+      "Lacks the checkpoints whose bitmaps are gone. Plain libvirt keeps them, although [they are useless](vm-disks.md#incremental-backups).",
     script:
       "for name in $(virsh checkpoint-list $vm --name); do virsh checkpoint-delete $vm $name --metadata; done",
+    ifBroken: (name: string) =>
+      `virsh checkpoint-dumpxml $vm ${name} --size --no-domain | grep " size=" || virsh checkpoint-delete $vm ${name} --metadata`,
   },
 };

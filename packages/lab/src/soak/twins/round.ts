@@ -1,11 +1,12 @@
 /** One round of the twin test: three new VMs take the same steps, and the plain one says what is right. */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { CommandResult } from "../../command.ts";
 import { waitUntil } from "../../processes.ts";
 import { ALLOWED } from "./allowed.ts";
 import type { TwinBed } from "./bed.ts";
 import { DISTURB, listVms, untilWhole } from "./disturbances.ts";
 import { chooser, type RoundPlan } from "./draw.ts";
-import { compareFacts, type Difference, type Facts, isXmlFact } from "./facts.ts";
+import { compareFacts, type Difference, type Facts, isXmlFact, wordsOf } from "./facts.ts";
 import type { Disturbance, Typed } from "./operations.ts";
 import { type Role, Twin } from "./twin.ts";
 
@@ -42,6 +43,7 @@ class Round {
   #facts: Facts = {};
   /** A listed difference or a fault of libvirt has made the twins unequal, which ends the round. */
   #haveDiverged = false;
+  #hadOutage = false;
 
   constructor(bed: TwinBed, plan: RoundPlan, options: TwinOptions) {
     this.#bed = bed;
@@ -129,7 +131,7 @@ class Round {
     const isListed = ({ commands }: { commands: string[] }) =>
       commands.some((name) => script.includes(`virsh ${name} `));
     const [plain, unmanaged, managed] = await this.#each(async (twin) => {
-      const { code, stderr } = await twin.type(script);
+      const { code, stderr } = await this.#typeFor(twin, script);
       if (twin.role === "managed") this.#haveDiverged ||= ALLOWED.unreachable.error.test(stderr);
       if (twin.role === "plain") this.#haveDiverged ||= PLAIN_FAULTS.test(stderr);
       if (code !== 0) this.#note(`${twin.role}: exit ${code}: ${stderr}`);
@@ -144,7 +146,16 @@ class Round {
     ]);
   }
 
+  async #typeFor(twin: Twin, script: string): Promise<CommandResult> {
+    const result = await twin.type(script);
+    if (twin.role !== "managed" || !this.#hadOutage || !ALLOWED.reset.error.test(result.stderr))
+      return result;
+    this.#note(`managed: repeated after ${result.stderr}`);
+    return await twin.type(script);
+  }
+
   async #disturb(disturbance: Disturbance): Promise<void> {
+    this.#hadOutage ||= disturbance === "outage";
     await sleep(REACTION_MS);
     this.#logStep(`# ${disturbance}`);
     const differences = await DISTURB[disturbance]({
@@ -168,6 +179,7 @@ class Round {
     const areEqual = async () => {
       const [plain, unmanaged, managed] = await this.#each((twin) => twin.observe(this.#result.steps));
       this.#facts = plain;
+      if (plain["state"] === "running") await this.#dropBrokenCheckpoints(wordsOf(managed["checkpoints"]));
       differences = [
         ...withRole("unmanaged", compareFacts(plain, unmanaged)),
         ...withRole("managed", compareFacts(plain, managed).filter(isUnlisted)),
@@ -179,6 +191,12 @@ class Round {
     };
     await waitUntil(areEqual, this.#areComparable() ? this.#options.settleMs : 2 * REACTION_MS, 500);
     this.#record(differences);
+  }
+
+  async #dropBrokenCheckpoints(kept: readonly string[]): Promise<void> {
+    for (const name of wordsOf(this.#facts["checkpoints"]).filter((each) => !kept.includes(each)))
+      for (const twin of [this.#twins.plain, this.#twins.unmanaged])
+        await twin.type(ALLOWED.crashed.ifBroken(name));
   }
 
   #each(read: (twin: Twin) => Promise<Facts>): Promise<[Facts, Facts, Facts]> {
