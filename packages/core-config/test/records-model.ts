@@ -192,7 +192,11 @@ export class RecordsModel {
       if (!host.isUp) return fail();
       const id = this.#next++;
       host.replies.set(id, ({ status }) =>
-        this.#send(sync.from, () => back({ kind: "status", node, ask, status }), fail),
+        this.#send(
+          sync.from,
+          () => back({ kind: "status", node, ask, status, isRefusal: status === null }),
+          fail,
+        ),
       );
       this.#input(node, { kind: "sync", id, sync });
     };

@@ -81,10 +81,14 @@ describe("the whole cluster under faults", () => {
     ],
   ])("seed %i of %s: %s", (seed, generator) => mustHold({ seed, generator, nodes: 3 }));
 
-  test.each([[770_769, "a VM that is stopped at the end of its live migration keeps a domain"]])(
-    "default seed %i: %s",
-    (seed) => mustHold({ seed }),
-  );
+  test.each([
+    [770_769, "a VM that is stopped at the end of its live migration keeps a domain"],
+    [780_039, "a master outside its own view waits for its own lease before it counts as fenced"],
+    [
+      780_308,
+      "a master that has missed the first records waits for a member that does not know the term yet",
+    ],
+  ])("default seed %i: %s", (seed) => mustHold({ seed }));
 
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {
     for (let seed = SEED; seed < SEED + SEEDS; seed += 1) await mustHold({ seed });

@@ -137,7 +137,13 @@ export class Records {
         const { to: node, ask, sync } = effect;
         const asked = orNull(this.#bus.request(SERVICE, "records-sync", node, sync, REQUEST_TIMEOUT_MS));
         void asked.then((answer) =>
-          this.#input({ kind: "status", node, ask, status: answer?.status ?? null }),
+          this.#input({
+            kind: "status",
+            node,
+            ask,
+            status: answer?.status ?? null,
+            isRefusal: answer?.status === null,
+          }),
         );
         return;
       }

@@ -31,6 +31,7 @@ const UNASKED: Peer = {
   answered: 0,
   status: null,
   hasFailed: false,
+  hasRefused: false,
   atUs: -Infinity,
 };
 
@@ -93,8 +94,7 @@ function read(context: MasterContext): void {
   const newest = all.toSorted((left, right) => compareRecordsRefs(right.ref, left.ref))[0];
   const isAllRead = all.length === cluster.hosts.length;
   const isEmpty = own === null && (newest?.ref ?? null) === null;
-  const unasked = votesOf(context, ({ status, hasFailed }) => status === null && !hasFailed);
-  leading.isUnused = isEmpty && !isAllRead && unasked < cluster.quorumVotes;
+  leading.isUnused = isEmpty && !isAllRead && !mayFindRecords(context);
   if (!isAllRead && votesOf(context, ({ status }) => status?.isComplete !== true) >= cluster.quorumVotes)
     return;
   if (isEmpty && !isAllRead) return;
@@ -112,6 +112,21 @@ function read(context: MasterContext): void {
     return;
   }
   leading.isRead = true;
+}
+
+/**
+ * Whether a host that will yet answer may have a table that this one has missed. A host of an earlier release never answers,
+ * so one whose request has failed is not waited for.
+ */
+function mayFindRecords(context: Master): boolean {
+  const { hosts, members, quorumVotes } = context.cluster;
+  if (votesOf(context, ({ status }) => status === null) < quorumVotes) return false;
+  const isAwaited = ({ status, hasFailed, hasRefused }: Peer) =>
+    status === null && (!hasFailed || hasRefused);
+  return (
+    votesOf(context, isAwaited) >= quorumVotes ||
+    hosts.some(({ id }) => members.includes(id) && isAwaited(peerOf(context, id)))
+  );
 }
 
 /**

@@ -52,6 +52,8 @@ export interface Peer {
   readonly answered: number;
   readonly status: RecordsStatus | null;
   readonly hasFailed: boolean;
+  /** The host has answered the last request without a status, as it does before it knows the term. */
+  readonly hasRefused: boolean;
   /** When the last request ended. */
   readonly atUs: number;
 }
@@ -97,7 +99,7 @@ export type RecordsInput =
   /** A request from the master, delivered after this host has tried to fetch the table that it names. */
   | { kind: "sync"; id: number; sync: RecordsSync }
   /** The answer to an `ask` effect. The status is null if the host did not answer or refused the request. */
-  | { kind: "status"; node: NodeId; ask: number; status: RecordsStatus | null }
+  | { kind: "status"; node: NodeId; ask: number; status: RecordsStatus | null; isRefusal?: boolean }
   /** Changes from any host. The documents that they refer to are already on this disk. */
   | { kind: "delta"; delta: RecordsDelta }
   /** A `fetch` effect has ended, whether or not it delivered a `delta`. */

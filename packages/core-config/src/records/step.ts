@@ -73,9 +73,9 @@ function take(context: RecordsContext, input: RecordsInput): void {
     case "status": {
       const peer = leading?.peers[input.node];
       if (leading === null || peer?.asking !== input.ask) return;
-      const { status, ask } = input;
+      const { status, ask, isRefusal: hasRefused = false } = input;
       const heard = status === null ? {} : { status, answered: ask };
-      const next = { ...peer, ...heard, asking: null, hasFailed: status === null, atUs: nowUs };
+      const next = { ...peer, ...heard, asking: null, hasFailed: status === null, hasRefused, atUs: nowUs };
       leading.peers = { ...leading.peers, [input.node]: next };
       return;
     }

@@ -160,10 +160,17 @@ export class RecordsService {
     switch (effect.kind) {
       case "ask": {
         const { to: node, ask, sync } = effect;
-        return this.request<RecordsStatus | null>(
+        return this.request<{ status: RecordsStatus | null }>(
           node,
-          (peer, reply) => peer.sync(sync, reply),
-          (status) => this.input({ kind: "status", node, ask, status }),
+          (peer, reply) => peer.sync(sync, (status) => reply({ status })),
+          (answer) =>
+            this.input({
+              kind: "status",
+              node,
+              ask,
+              status: answer?.status ?? null,
+              isRefusal: answer?.status === null,
+            }),
         );
       }
       case "reply":

@@ -60,6 +60,8 @@ export class Hypervisor {
         if (host.storageGone !== null || isCutOff) return failed("STORAGE_GONE");
         if (start?.restores === true) this.world.domainChecker.noteRestore(host, vm);
         const execution = storage.begin(vm, host.nowUs(), start?.orderedAtUs ?? host.nowUs());
+        // Only a tool's revert leaves a saved state. Plain libvirt restores that too, if the VM ends before it is discarded.
+        if (host.disk.savedStates.has(vm)) host.disk.savedStates.set(vm, execution.id);
         this.mount(vm);
         kernel.instances.set(vm, {
           state: "running",
