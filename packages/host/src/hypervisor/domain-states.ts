@@ -14,6 +14,8 @@ export interface DomainProcess {
   readonly condition?: InstanceCondition;
   /** Set if the domain is paused and libvirt gives no reason. */
   readonly isUnexplained?: true;
+  /** Set if a revert to a snapshot has left the domain paused. */
+  readonly isReverted?: true;
 }
 
 /** Null means that the domain has no process. */
@@ -54,7 +56,7 @@ const PAUSED_REASONS: readonly Meaning[] = [
   HELD, // DUMP
   FAILED, // IOERROR
   { ...HELD, pausedBy: "watchdog" }, // WATCHDOG
-  HELD, // FROM_SNAPSHOT
+  { ...HELD, isReverted: true }, // FROM_SNAPSHOT
   SHUTTING_DOWN, // SHUTTING_DOWN: it cannot be resumed.
   HELD, // SNAPSHOT
   PANICKED, // CRASHED

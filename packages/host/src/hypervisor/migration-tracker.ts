@@ -124,7 +124,7 @@ export class MigrationTracker {
     }
   }
 
-  #stateOf({ name, process }: DomainProcess, jobs: DomainJobs | undefined): VmState {
+  #stateOf({ name, process, isReverted }: DomainProcess, jobs: DomainJobs | undefined): VmState {
     const isOwnMigration = this.#ownMigrations.has(name);
     switch (process) {
       case "running":
@@ -142,7 +142,9 @@ export class MigrationTracker {
         this.#arrived.add(name);
         return "incoming";
       case "paused":
-        if (jobs?.arrived === true) this.#arrived.add(name);
+        // While a revert loads the memory from a file, it looks like an incoming migration.
+        if (isReverted === true) this.#arrived.delete(name);
+        else if (jobs?.arrived === true) this.#arrived.add(name);
         return this.#arrived.has(name) ? "incoming-complete" : "paused";
     }
   }

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { parseDomainStates } from "../../src/hypervisor/domain-states.ts";
+import { MigrationTracker } from "../../src/hypervisor/migration-tracker.ts";
 
 function meaningOf(state: number | string, reason: number): string {
   const [seen] = parseDomainStates(`Domain: 'a'\n  state.state=${state}\n  state.reason=${reason}\n`);
@@ -35,4 +36,20 @@ describe("libvirt's states and reasons", () => {
   it("count a domain whose state cannot be read as one that may write", () => {
     expect(meaningOf("", 0)).toBe("running unknown");
   });
+});
+
+it.each([
+  ["a revert", 7, { state: "paused", held: true }],
+  ["a live migration", 1, { state: "incoming-complete" }],
+])("a domain that %s has left paused after loading its memory", async (_by, reason, expected) => {
+  const tracker = new MigrationTracker();
+  const jobs = () => Promise.resolve(new Map([["a", { leaving: false, arriving: true, arrived: false }]]));
+  const pausedFor = (each: number) =>
+    tracker.classify(
+      parseDomainStates(`Domain: 'a'\n  state.state=3\n  state.reason=${each}\n`),
+      jobs,
+      () => true,
+    );
+  await pausedFor(2);
+  expect(await pausedFor(reason)).toEqual([{ name: "a", ...expected }]);
 });

@@ -199,8 +199,8 @@ export const VIEWS = guards({
       },
       {
         file: FENCING,
-        find: "state.lastGrants.get(node)?.atUs ?? state.startedAtUs,",
-        replace: "state.lastGrants.get(node)?.atUs ?? -1e12,",
+        find: "Math.max(grantedUs, state.startedAtUs,",
+        replace: "Math.max(grantedUs,",
       },
     ],
     attempts: [seedsOf("grant-forgotten", 10)],

@@ -52,7 +52,7 @@ export const ALLOWED = {
   reset: {
     action: "the first block job or snapshot after the host has lost its lease",
     result:
-      "Fails with an I/O error if the guest has not used a network image since, because the fence has reset its connection. Repeat it.",
+      "Fails with an I/O error if the guest has not used a network image since, because the fence has reset its connection. Repeat it, twice if necessary.",
     error: /Input\/output error/,
   },
   crashed: {

@@ -146,12 +146,17 @@ class Round {
     ]);
   }
 
-  async #typeFor(twin: Twin, script: string): Promise<CommandResult> {
+  async #typeFor(twin: Twin, script: string, repeats = 2): Promise<CommandResult> {
     const result = await twin.type(script);
-    if (twin.role !== "managed" || !this.#hadOutage || !ALLOWED.reset.error.test(result.stderr))
+    if (
+      repeats === 0 ||
+      twin.role !== "managed" ||
+      !this.#hadOutage ||
+      !ALLOWED.reset.error.test(result.stderr)
+    )
       return result;
     this.#note(`managed: repeated after ${result.stderr}`);
-    return await twin.type(script);
+    return await this.#typeFor(twin, script, repeats - 1);
   }
 
   async #disturb(disturbance: Disturbance): Promise<void> {
