@@ -52,6 +52,16 @@ describe("the cluster's records", () => {
     expect(keysAt(model, 3)).toEqual(["a"]);
   });
 
+  it("are not taken for unused by one of two hosts that lost its file, before the other has answered", () => {
+    const model = running(2, true);
+    outcomeOf(model, 1, "a");
+    model.loseFile(2);
+    model.elect(2);
+    expect(model.host(2).state.leading).toMatchObject({ isRead: false, isUnused: false });
+    model.settle();
+    expect(keysAt(model, 2)).toEqual(["a"]);
+  });
+
   it("do not count a host that lost its file as read", () => {
     const model = running(3);
     model.powerOff(3);

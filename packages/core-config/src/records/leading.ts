@@ -120,7 +120,9 @@ function read(context: MasterContext): void {
  */
 function mayFindRecords(context: Master): boolean {
   const { hosts, members, quorumVotes } = context.cluster;
-  if (votesOf(context, ({ status }) => status === null) < quorumVotes) return false;
+  // After the first term, a host without a file may have lost it.
+  const isUnknown = ({ status }: Peer) => status === null || (!status.isComplete && context.leading.term > 1);
+  if (votesOf(context, isUnknown) < quorumVotes) return false;
   const isAwaited = ({ status, hasFailed, hasRefused }: Peer) =>
     status === null && (!hasFailed || hasRefused);
   return (

@@ -52,7 +52,7 @@ export interface Peer {
   readonly answered: number;
   readonly status: RecordsStatus | null;
   readonly hasFailed: boolean;
-  /** The host has answered the last request without a status, as it does before it knows the term. */
+  /** The host has answered a request without a status, as it does before it knows the term. */
   readonly hasRefused: boolean;
   /** When the last request ended. */
   readonly atUs: number;

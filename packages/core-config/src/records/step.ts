@@ -73,7 +73,8 @@ function take(context: RecordsContext, input: RecordsInput): void {
     case "status": {
       const peer = leading?.peers[input.node];
       if (leading === null || peer?.asking !== input.ask) return;
-      const { status, ask, isRefusal: hasRefused = false } = input;
+      const { status, ask } = input;
+      const hasRefused = peer.hasRefused || input.isRefusal === true;
       const heard = status === null ? {} : { status, answered: ask };
       const next = { ...peer, ...heard, asking: null, hasFailed: status === null, hasRefused, atUs: nowUs };
       leading.peers = { ...leading.peers, [input.node]: next };

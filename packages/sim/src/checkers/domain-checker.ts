@@ -39,9 +39,10 @@ export class DomainChecker {
 
   /** Call it before Quorate replaces a definition, or removes it with a null `next`. */
   noteReplacing({ id, disk }: Host, vm: string, next: string | null): void {
+    const [before, after] = [editsIn(disk.definitions.get(vm) ?? ""), editsIn(next ?? "")];
     // A stored edit may reach another host before its own has got the answer.
-    for (const edit of editsIn(next ?? "")) this.edits.set(edit, "stored");
-    const lost = editsIn(disk.definitions.get(vm) ?? "").find((edit) => this.edits.get(edit) === "made");
+    for (const edit of after) if (!before.includes(edit)) this.edits.set(edit, "stored");
+    const lost = before.find((edit) => this.edits.get(edit) === "made" && !after.includes(edit));
     if (lost !== undefined)
       this.violate("INV-11", `node ${id} overwrites ${lost} of ${vm}, which is neither stored nor kept`);
   }

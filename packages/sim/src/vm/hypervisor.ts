@@ -59,9 +59,11 @@ export class Hypervisor {
         const isCutOff = storage.kindOf(vm) !== "san" && !kernel.isOpen(vm, "storage");
         if (host.storageGone !== null || isCutOff) return failed("STORAGE_GONE");
         if (start?.restores === true) this.world.domainChecker.noteRestore(host, vm);
+        const saved = step.record.started?.hold === undefined ? host.disk.savedStates.get(vm) : undefined;
+        const isRevertOfSaved = saved !== undefined && saved === storage.currentOf(vm).id;
         const execution = storage.begin(vm, host.nowUs(), start?.orderedAtUs ?? host.nowUs());
         // Only a tool's revert leaves a saved state. Plain libvirt restores that too, if the VM ends before it is discarded.
-        if (host.disk.savedStates.has(vm)) host.disk.savedStates.set(vm, execution.id);
+        if (isRevertOfSaved) host.disk.savedStates.set(vm, execution.id);
         this.mount(vm);
         kernel.instances.set(vm, {
           state: "running",
