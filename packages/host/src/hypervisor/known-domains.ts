@@ -29,7 +29,7 @@ export async function listDefinitions(libvirt: LibvirtClient): Promise<KnownDoma
   // Passwords need a full connection. In a trial it must not outlast the command that has asked for them.
   const session = new VirshSession(libvirt.context, libvirt.options());
   const uuids = domains.map(({ uuid }) => uuid);
-  const texts = await persistentXml(session, uuids).finally(() => session.close());
+  const texts = await persistentXml(session, uuids).finally(() => void session.close());
   return domains.flatMap((domain) => {
     const xml = texts.get(domain.uuid);
     return xml === undefined ? [] : { ...domain, xml };
