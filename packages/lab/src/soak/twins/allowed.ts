@@ -49,12 +49,6 @@ export const ALLOWED = {
     result:
       "The guest reboots, so that [a kernel panic does not leave it off](vm-health.md#let-a-guest-stay-off).",
   },
-  reset: {
-    action: "the first block job or snapshot after the host has lost its lease",
-    result:
-      "Fails with an I/O error if the guest has not used a network image since, because the fence has reset its connection. Repeat it, twice if necessary.",
-    error: /Input\/output error/,
-  },
   crashed: {
     action: "`checkpoint-list` after a crash or a revert",
     result:

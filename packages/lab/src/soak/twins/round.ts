@@ -1,6 +1,5 @@
 /** One round of the twin test: three new VMs take the same steps, and the plain one says what is right. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { CommandResult } from "../../command.ts";
 import { waitUntil } from "../../processes.ts";
 import { ALLOWED } from "./allowed.ts";
 import type { TwinBed } from "./bed.ts";
@@ -43,7 +42,6 @@ class Round {
   #facts: Facts = {};
   /** A listed difference or a fault of libvirt has made the twins unequal, which ends the round. */
   #haveDiverged = false;
-  #hadOutage = false;
 
   constructor(bed: TwinBed, plan: RoundPlan, options: TwinOptions) {
     this.#bed = bed;
@@ -131,7 +129,7 @@ class Round {
     const isListed = ({ commands }: { commands: string[] }) =>
       commands.some((name) => script.includes(`virsh ${name} `));
     const [plain, unmanaged, managed] = await this.#each(async (twin) => {
-      const { code, stderr } = await this.#typeFor(twin, script);
+      const { code, stderr } = await twin.type(script);
       if (twin.role === "managed") this.#haveDiverged ||= ALLOWED.unreachable.error.test(stderr);
       if (twin.role === "plain") this.#haveDiverged ||= PLAIN_FAULTS.test(stderr);
       if (code !== 0) this.#note(`${twin.role}: exit ${code}: ${stderr}`);
@@ -146,21 +144,7 @@ class Round {
     ]);
   }
 
-  async #typeFor(twin: Twin, script: string, repeats = 2): Promise<CommandResult> {
-    const result = await twin.type(script);
-    if (
-      repeats === 0 ||
-      twin.role !== "managed" ||
-      !this.#hadOutage ||
-      !ALLOWED.reset.error.test(result.stderr)
-    )
-      return result;
-    this.#note(`managed: repeated after ${result.stderr}`);
-    return await this.#typeFor(twin, script, repeats - 1);
-  }
-
   async #disturb(disturbance: Disturbance): Promise<void> {
-    this.#hadOutage ||= disturbance === "outage";
     await sleep(REACTION_MS);
     this.#logStep(`# ${disturbance}`);
     const differences = await DISTURB[disturbance]({
