@@ -66,7 +66,9 @@ export class NftTool {
 
   /** Runs a multi-line script in a separate nft process, which applies it as one transaction. */
   async run(script: string): Promise<void> {
-    await runToolOrThrow(this.#context, ["nft", "-f", "-"], { input: script, timeoutMs: LOAD_TIMEOUT_MS });
+    // A load does more than any command of the session, so it never gets less time.
+    const timeoutMs = Math.max(LOAD_TIMEOUT_MS, this.#answerTimeoutMs);
+    await runToolOrThrow(this.#context, ["nft", "-f", "-"], { input: script, timeoutMs });
   }
 
   /** Returns nft's listing of a table such as `ip quorate`, or undefined if the table does not exist. */
