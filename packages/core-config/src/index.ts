@@ -34,6 +34,7 @@ export {
   type StoredRecords,
   type WriteOutcome,
 } from "./records/state.ts";
+export { isUnsureOfUnused } from "./records/leading.ts";
 export { stepRecords } from "./records/step.ts";
 export { compareRecordsRefs, deltaSince, withDelta } from "./records/table.ts";
 export { barrierProposal, ConfigForRecords } from "./records/with-config.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { unreadRecords } from "../src/records/leading.ts";
+import { isUnsureOfUnused, unreadRecords } from "../src/records/leading.ts";
 import { RecordsModel, running, WITNESS, write } from "./records-model.ts";
 
 const keysAt = (model: RecordsModel, id: number) => [
@@ -60,6 +60,20 @@ describe("the cluster's records", () => {
     expect(model.host(2).state.leading).toMatchObject({ isRead: false, isUnused: false });
     model.settle();
     expect(keysAt(model, 2)).toEqual(["a"]);
+  });
+
+  it("may have been missed by a master whose members do not answer", () => {
+    const model = running(3);
+    model.loseFile(3);
+    model.elect(3);
+    model.powerOff(1);
+    model.powerOff(2);
+    model.settle();
+    expect(isUnsureOfUnused(model.host(3).state)).toBe(true);
+    model.restart(1);
+    model.restart(2);
+    model.settle(5, 3_000_000);
+    expect(isUnsureOfUnused(model.host(3).state)).toBe(false);
   });
 
   it("do not count a host that lost its file as read", () => {

@@ -61,6 +61,7 @@ export {
   type DesiredWrite,
   type FailedRead,
   type Mastership,
+  type RecordsAnswer,
   type RecordsBasis,
   RecordsCache,
   type RecordsCommit,

@@ -38,7 +38,7 @@ function masterWith(count: number) {
   master.advance([1, 2, 3]);
   const cache = new RecordsCache(loop);
   const commit = (entries: readonly DesiredVm[], term = master.term) =>
-    cache.take(deltaOf(cache, entries), term);
+    cache.take({ delta: deltaOf(cache, entries), term });
   commit([]);
   return { master, loop, cache, looked, records, report, commit };
 }
@@ -95,6 +95,22 @@ describe("reconciling", () => {
   });
 });
 
+/** The cache of node 1 among three, and what it has told the master's core. */
+function cacheBeside(old: readonly number[], members: readonly number[]) {
+  const nodes = [1, 2, 3];
+  const reports = Object.fromEntries(
+    nodes.map((node) => [node, { features: old.includes(node) ? [] : ["cluster-records"] }]),
+  );
+  const inputs: unknown[] = [];
+  const silentHosts = () => nodes.filter((node) => !members.includes(node));
+  const loop = {
+    cluster: { node: 1, nodes, members, reports, silentHosts },
+    toMaster: inputs.push.bind(inputs),
+  };
+  const cache = new RecordsCache(loop as unknown as ConstructorParameters<typeof RecordsCache>[0]);
+  return { cache, inputs };
+}
+
 describe("the cache of the cluster's records", () => {
   it("ignores a replaced master, and reads again until the answer is from the present term", () => {
     const { master, cache, commit } = masterWith(0);
@@ -120,17 +136,16 @@ describe("the cache of the cluster's records", () => {
       false,
     ],
   ])("after a failed read, a master %s", (_name, old: number[], members, failure, goesOn) => {
-    const nodes = [1, 2, 3];
-    const reports = Object.fromEntries(
-      nodes.map((node) => [node, { features: old.includes(node) ? [] : ["cluster-records"] }]),
-    );
-    const inputs: unknown[] = [];
-    const silentHosts = () => nodes.filter((node) => !members.includes(node));
-    const loop = {
-      cluster: { node: 1, nodes, members, reports, silentHosts },
-      toMaster: inputs.push.bind(inputs),
-    };
-    const cache = new RecordsCache(loop as unknown as ConstructorParameters<typeof RecordsCache>[0]);
+    const { cache, inputs } = cacheBeside(old, members);
     expect([cache.afterRead(present, failure), inputs.length]).toEqual(goesOn ? [2000, 1] : [100, 0]);
+  });
+
+  it.each([
+    ["believes it beside an old host", [3], 1],
+    ["does not believe it if all hosts are new", [], 0],
+  ])("told that there are no records although members are silent, a master %s", (_name, old, told) => {
+    const { cache, inputs } = cacheBeside(old, [1, 2, 3]);
+    cache.take({ term: 2, delta: null, isUnsure: true });
+    expect(inputs).toHaveLength(told);
   });
 });

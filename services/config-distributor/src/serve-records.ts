@@ -1,5 +1,5 @@
 import { type NodeId, QuorateError } from "@quorate/contracts";
-import { deltaSince, type WriteOutcome } from "@quorate/core-config";
+import { deltaSince, isUnsureOfUnused, type WriteOutcome } from "@quorate/core-config";
 import type { Bus } from "@quorate/runtime";
 import type { RecordsFile } from "./records-file.ts";
 import type { Records } from "./records.ts";
@@ -46,7 +46,8 @@ export function serveRecords(
     const term = cluster?.term ?? 0;
     const committed = leading?.committed ?? null;
     if (committed !== null) return { term, delta: deltaSince(committed, since) };
-    if (isKnown() && records.ref === null) return { term, delta: null };
+    if (isKnown() && records.ref === null)
+      return { term, delta: null, isUnsure: isUnsureOfUnused(records.state) };
     throw refusal(leading === null ? "not-master" : "no-quorum", bus.nodeId);
   });
   bus.serve(SERVICE, "records-commit", async ({ writes, texts, isOptional }) => {

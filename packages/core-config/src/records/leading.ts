@@ -120,15 +120,31 @@ function read(context: MasterContext): void {
  */
 function mayFindRecords(context: Master): boolean {
   const { hosts, members, quorumVotes } = context.cluster;
-  // After the first term, a host without a file may have lost it.
-  const isUnknown = ({ status }: Peer) => status === null || (!status.isComplete && context.leading.term > 1);
-  if (votesOf(context, isUnknown) < quorumVotes) return false;
+  if (!mayHaveMissedRecords(context)) return false;
   const isAwaited = ({ status, hasFailed, hasRefused }: Peer) =>
     status === null && (!hasFailed || hasRefused);
   return (
     votesOf(context, isAwaited) >= quorumVotes ||
     hosts.some(({ id }) => members.includes(id) && isAwaited(peerOf(context, id)))
   );
+}
+
+function mayHaveMissedRecords(context: Master): boolean {
+  // After the first term, a host without a file may have lost it.
+  const isUnknown = ({ status }: Peer) => status === null || (!status.isComplete && context.leading.term > 1);
+  return votesOf(context, isUnknown) >= context.cluster.quorumVotes;
+}
+
+/**
+ * Whether a master that has found no records has only presumed that members do not answer because they run an earlier
+ * release. Their config-distributors may be down instead, which the failover-actuator can tell from their reports.
+ */
+export function isUnsureOfUnused(state: RecordsState): boolean {
+  const { leading, cluster } = state;
+  if (leading === null || cluster === null || !leading.isUnused || leading.term === 1) return false;
+  const master = { state, leading, cluster };
+  const isUnread = (id: NodeId) => cluster.members.includes(id) && peerOf(master, id).status === null;
+  return mayHaveMissedRecords(master) && cluster.hosts.some(({ id }) => isUnread(id));
 }
 
 /**

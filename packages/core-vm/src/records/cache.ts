@@ -60,6 +60,13 @@ export interface FailedRead {
   readonly lacksQuorum: boolean;
 }
 
+/** The answer to the request `records-read`. */
+export interface RecordsAnswer {
+  readonly term: number;
+  readonly delta: RecordsDelta | null;
+  readonly isUnsure?: boolean | undefined;
+}
+
 export interface RecordsUpdate {
   /** The entries with a new command. It is empty for the first read. */
   readonly news: readonly DesiredVm[];
@@ -161,7 +168,9 @@ export class RecordsCache {
   }
 
   /** Takes the answer to a read since `ref`. Returns null if it changes nothing. */
-  take(delta: RecordsDelta | null, term: number): RecordsUpdate | null {
+  take({ delta, term, isUnsure = false }: RecordsAnswer): RecordsUpdate | null {
+    // Only an old host explains why a member has not answered. Otherwise the read is repeated.
+    if (isUnsure && !this.#hasLiveOldHost()) return null;
     const knownTerm = this.#loop.cluster.desired?.term;
     // A master that does not know yet that it was replaced may lack its successor's commits.
     if (term < (knownTerm ?? 0)) return null;

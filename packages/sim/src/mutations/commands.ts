@@ -1,11 +1,11 @@
-import { edit, guards, seedsOf } from "./mutation.ts";
+import { defaultSeed, edit, guards, seedsOf } from "./mutation.ts";
 
 const LEADING = "packages/core-config/src/records/leading.ts";
 const STEP = "packages/core-config/src/records/step.ts";
 const DESIRED = "packages/core-vm/src/desired.ts";
 const HOLDS = "packages/core-vm/src/master/desired-holds.ts";
 const RECORDS = "packages/core-vm/src/records";
-const LIVE_OLD_HOST = "this.#hasLiveOldHost()";
+const LIVE_OLD_HOST = "|| !this.#hasLiveOldHost()";
 
 const MODEL = [seedsOf("records", 600)];
 const DEAD_OWNER = [seedsOf("commands-dead-owner", 5)];
@@ -72,12 +72,21 @@ export const COMMAND_GUARDS = guards({
   },
   "unread-records-are-not-none": {
     rule: "† A master that cannot read the records does not assume that there are none.",
-    edits: edit(`${RECORDS}/cache.ts`, `!isUnreadable || !${LIVE_OLD_HOST}`, "failure === null"),
+    edits: edit(`${RECORDS}/cache.ts`, `!isUnreadable ${LIVE_OLD_HOST}`, "failure === null"),
     attempts: DEAD_OWNER,
+  },
+  "members-may-have-records": {
+    rule: "A master without records waits for the members that may have them.",
+    edits: [
+      ...edit(LEADING, "(!hasFailed || hasRefused)", "!hasFailed"),
+      ...edit(`${RECORDS}/cache.ts`, "isUnsure && ", "false && "),
+    ],
+    attempts: [defaultSeed(780_308)],
+    note: "The failover-actuator also waits unless it knows of an older host, so both checks are removed.",
   },
   "dead-older-host-is-no-reason": {
     rule: "† A master goes on without the records only if a host of an older version is in the view or reports.",
-    edits: edit(`${RECORDS}/cache.ts`, LIVE_OLD_HOST, "this.hasOldHosts"),
+    edits: edit(`${RECORDS}/cache.ts`, LIVE_OLD_HOST, "|| !this.hasOldHosts"),
     attempts: [seedsOf("versions-dead-host", 5)],
   },
   "silent-distributor-is-no-reason": {
@@ -87,7 +96,7 @@ export const COMMAND_GUARDS = guards({
   },
   "older-majority-stops-no-failover": {
     rule: "A master whose older members keep it from reading the records goes on without them.",
-    edits: edit(`${RECORDS}/cache.ts`, LIVE_OLD_HOST, "false"),
+    edits: edit(`${RECORDS}/cache.ts`, LIVE_OLD_HOST, "|| true"),
     breaks: "liveness",
     attempts: [seedsOf("versions-older-majority", 5)],
   },

@@ -12,10 +12,15 @@ export type Edit = {
   readonly replace: string;
 };
 
-/** A set of runs to try: seeds 1 to `seeds` of this generator, with the given number of nodes and token. */
+/** The name for seeds that choose their own generator, as in `quorate sim`. */
+export const DEFAULT_GENERATOR = "default";
+
+/** A set of runs to try: `seeds` seeds of this generator, with the given number of nodes and token. */
 export type Attempt = {
   readonly generator: string;
   readonly seeds: number;
+  /** The first seed, 1 by default. */
+  readonly from?: number;
   readonly nodes?: number;
   readonly tokenMs?: number;
 };
@@ -78,6 +83,11 @@ export function seedsOf(
   setting: { nodes?: number; tokenMs?: number } = {},
 ): Attempt {
   return { generator, seeds, ...setting };
+}
+
+/** For a race that only a long search has found. */
+export function defaultSeed(seed: number): Attempt {
+  return { generator: DEFAULT_GENERATOR, seeds: 1, from: seed };
 }
 
 /** Whether a violation of this invariant counts as catching the mutation. */

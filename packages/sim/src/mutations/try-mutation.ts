@@ -9,7 +9,7 @@ import { loadMutated } from "./load-mutated.ts";
 import { isReplicationWorld, runReplication } from "./replication-test-world.ts";
 import { isSmallWorld, runSmallWorld } from "./small-worlds.ts";
 import { isVmWorld, runVms } from "./vm-test-world.ts";
-import { type Attempt, isCatch, type Mutation } from "./mutation.ts";
+import { type Attempt, DEFAULT_GENERATOR, isCatch, type Mutation } from "./mutation.ts";
 
 const DEFAULT_TOKEN_MS = 1000;
 
@@ -17,7 +17,7 @@ export type Order = {
   mutation: string;
   /** True for the control run, which keeps the guard and must violate nothing. */
   guarded: boolean;
-  attempts: readonly (Attempt & { from?: number })[];
+  attempts: readonly Attempt[];
 };
 
 export type Catch = {
@@ -59,7 +59,8 @@ async function run(options: RunOptions & { generator: string }) {
   if (isReplicationWorld(options.generator)) return runReplication(options.seed, options.generator);
   if (isSmallWorld(options.generator)) return runSmallWorld(options.seed, options.generator);
   const { runSeed } = await import("../run.ts");
-  return (await runSeed(options)).violations[0] ?? null;
+  const isDefault = options.generator === DEFAULT_GENERATOR;
+  return (await runSeed(isDefault ? { seed: options.seed } : options)).violations[0] ?? null;
 }
 
 async function tryMutation(order: Order): Promise<Answer> {

@@ -1,4 +1,4 @@
-import { guards, seedsOf } from "./mutation.ts";
+import { defaultSeed, guards, seedsOf } from "./mutation.ts";
 
 const STATE = "packages/core-quorum/src/state.ts";
 const STEP = "packages/core-quorum/src/step.ts";
@@ -141,6 +141,11 @@ export const VIEWS = guards({
       },
     ],
     attempts: [seedsOf("half-heard", 10)],
+  },
+  "own-grants-count-in-own-fence": {
+    rule: "A master that is outside its own view counts its grants to itself in its fence.",
+    edits: [{ file: FENCING, find: "node === durable.node ? state.lastOwnGrantUs", replace: "false ? 0" }],
+    attempts: [defaultSeed(780_039)],
   },
   "drift-margin-fence": {
     rule: "fence(X) = last grant + T(1 + 2 rho), a lease T(1 - rho).",

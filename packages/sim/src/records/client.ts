@@ -74,8 +74,7 @@ export class RecordsClient {
       if (answer === null || typeof answer === "string")
         return ended({ asked, lacksQuorum: answer === "no-quorum" });
       if (cache.ref !== since) return this.read(ended);
-      const { delta, term } = answer;
-      if ((delta !== null || leader !== null) && cache.take(delta, term) !== null) this.review();
+      if ((answer.delta !== null || leader !== null) && cache.take(answer) !== null) this.review();
       ended(null);
     };
     request<RecordsService, ReadAnswer>(

@@ -14,6 +14,7 @@ import {
   type ConfigStoreLoop,
   createRecordsState,
   deltaSince,
+  isUnsureOfUnused,
   type RecordsDisk,
   type RecordsEffect,
   type RecordsInput,
@@ -23,7 +24,7 @@ import {
   withDelta,
   type WriteOutcome,
 } from "@quorate/core-config";
-import type { RecordsCommit } from "@quorate/core-vm";
+import type { RecordsAnswer, RecordsCommit } from "@quorate/core-vm";
 import type { CommandChecker } from "../checkers/command-checker.ts";
 import type { LoopProcess } from "../processes/loop-process.ts";
 import { afterMs, carry, request } from "./requests.ts";
@@ -41,7 +42,7 @@ export type RecordsDeps = {
   readonly notice: (node: NodeId, ref: RecordsRef) => void;
 };
 
-export type ReadAnswer = { term: number; delta: RecordsDelta | null } | "not-master" | "no-quorum";
+export type ReadAnswer = RecordsAnswer | "not-master" | "no-quorum";
 
 /** Runs the core of the cluster's records for one incarnation of a distributor. Definitions have no texts here. */
 export class RecordsService {
@@ -94,7 +95,8 @@ export class RecordsService {
       const term = this.state.cluster?.term ?? 0;
       const { leading } = this.state;
       if (leading?.committed != null) answer({ term, delta: deltaSince(leading.committed, since) });
-      else if (this.canAnswerReads && this.ref === null) answer({ term, delta: null });
+      else if (this.canAnswerReads && this.ref === null)
+        answer({ term, delta: null, isUnsure: isUnsureOfUnused(this.state) });
       else answer(leading === null ? "not-master" : "no-quorum");
     };
     this.reads.add(respond);

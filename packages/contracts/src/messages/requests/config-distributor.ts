@@ -83,7 +83,12 @@ export const DISTRIBUTOR_REQUESTS = {
   /** Asks the master for what was committed after `since`. Null means that the cluster has no records yet. */
   "records-read": verb(() => ({
     request: z.object({ since: RecordsRefSchema.nullable() }),
-    answer: answer({ term: TermSchema, delta: RecordsDeltaSchema.nullable() }),
+    answer: answer({
+      term: TermSchema,
+      delta: RecordsDeltaSchema.nullable(),
+      /** With a null delta: members that may have records have not answered. */
+      isUnsure: z.boolean().optional(),
+    }),
   })),
   /**
    * Asks the master for the committed runs, and the version of their entry. A cluster that manages no VMs has no records

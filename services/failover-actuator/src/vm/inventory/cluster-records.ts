@@ -3,7 +3,6 @@ import {
   vmSubject,
   type NodeId,
   QuorateError,
-  type RecordsDelta,
   RecordsNoticeSchema,
   type Replication,
   type VmId,
@@ -15,6 +14,7 @@ import {
   type DesiredWrite,
   type FailedRead,
   type Mastership,
+  type RecordsAnswer,
   type RecordsBasis,
   RecordsCache,
   type RecordsCommit,
@@ -249,10 +249,10 @@ export class ClusterRecords {
     const node = leader ?? bus.nodeId;
     const since = this.#cache.ref;
     try {
-      const { term, delta } = await bus.request(SERVICE, "records-read", node, { since }, READ_LIMIT_MS);
+      const answer = await bus.request(SERVICE, "records-read", node, { since }, READ_LIMIT_MS);
       // A read from another master has changed the cache meanwhile, so the delta no longer applies.
       if (this.#cache.ref !== since) return await this.#readFrom(this.#quorum);
-      if (delta !== null || leader !== null) this.#applyDelta(delta, term);
+      if (answer.delta !== null || leader !== null) this.#take(answer);
     } catch (error) {
       const isRefused = error instanceof QuorateError && ["NOT_MASTER", "NOT_QUORATE"].includes(error.code);
       if (isRefused && node === bus.nodeId) this.#cache.noteRefusedHere();
@@ -260,9 +260,9 @@ export class ClusterRecords {
     }
   }
 
-  #applyDelta(delta: RecordsDelta | null, term: number): void {
+  #take(answer: RecordsAnswer): void {
     const { changed, logFailure } = this.#options;
-    const update = this.#isClosed ? null : this.#cache.take(delta, term);
+    const update = this.#isClosed ? null : this.#cache.take(answer);
     if (update === null) return;
     for (const { key, error } of update.unreadable)
       logFailure(error, `the cluster's record ${key} cannot be read by this version`);
