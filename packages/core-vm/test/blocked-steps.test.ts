@@ -49,6 +49,21 @@ it("the same holds after the pause has timed out, and no problem is left", () =>
   expect(bench.state.failedSteps).toEqual({});
 });
 
+it.each([
+  ["has completed", undefined, true],
+  ["waits", "held", undefined],
+  ["has timed out", "failing", undefined],
+] as const)("idle connections outlast a lost lease only after a pause: it %s", (_how, fault, keepsIdle) => {
+  const bench = running();
+  bench.done = [];
+  if (fault !== undefined) bench[fault].add("pause-copy");
+  removed(bench);
+  bench.run(1_000_000, "out");
+  readmit(bench);
+  const resets = bench.done.filter((step) => step.kind === "reset-storage");
+  expect(resets.map((step) => step.keepsIdle)).toEqual([keepsIdle]);
+});
+
 it("such a host is not readmitted while it has a VM that was given to another", () => {
   const bench = running();
   bench.held.add("pause-copy");

@@ -49,9 +49,10 @@ export type VmStep =
   | { kind: "shut-gates"; vms: VmId[] }
   /**
    * Completes when none of the VM's earlier connections, and no bytes queued in one, remain on this host. With `ended` no
-   * instance is left, and the writes that the kernel has queued for it are discarded too.
+   * instance is left, and the writes that the kernel has queued for it are discarded too. With `keepsIdle`, the instance
+   * keeps its connections that have no queued bytes.
    */
-  | { kind: "reset-storage"; vm: VmId; ended: boolean }
+  | { kind: "reset-storage"; vm: VmId; ended: boolean; keepsIdle?: true }
   /**
    * Registers this host, under `view`, with the storages that fence these VMs. An existing registration is replaced
    * atomically. A missing one is created only where no VM that `mayWrite` has a disk and no request is in flight. It

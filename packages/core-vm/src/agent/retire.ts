@@ -2,11 +2,11 @@
 import type { Reason } from "@quorate/contracts";
 import { clearFailure, hasFailed, orderStep, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
-import { killIfBlocked, killKey } from "./blocked.ts";
+import { hasStep, killIfBlocked, killKey } from "./blocked.ts";
 import { cancelMigration } from "./migration.ts";
 import { releasedMark } from "./move-mark.ts";
 import { instanceKey } from "./operations.ts";
-import { isGateClosed, isToBegin, type VmContext, type VmFacts } from "./state.ts";
+import { isGateClosed, isToBegin, type VmContext, type VmFacts, type VmHostState } from "./state.ts";
 import { orderInterruption } from "./interrupt.ts";
 import { isNameTaken } from "./unmanaged.ts";
 
@@ -14,7 +14,17 @@ export function resetStorage(context: VmContext, facts: VmFacts): void {
   // A reset proves nothing while the gate may still pass traffic.
   if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
   const ended = facts.instance === null || facts.destroyed;
-  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm, ended });
+  const idle = mayKeepIdle(context.state, facts) && { keepsIdle: true as const };
+  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm, ended, ...idle });
+}
+
+/**
+ * QEMU reconnects to an image only after a request has failed, and a merge or a live migration fails with that request.
+ * But a step may be waiting for an answer that never comes, and only a reset ends that wait.
+ */
+function mayKeepIdle(state: VmHostState, facts: VmFacts): boolean {
+  const isAtRest = facts.instance?.state === "running" || facts.instance?.state === "paused";
+  return isAtRest && !hasStep(state, facts) && !hasFailed(state, instanceKey(facts.vm), "pause-copy");
 }
 
 /**

@@ -8,7 +8,7 @@ import {
 } from "../definition/vm-number.ts";
 import { isWithin } from "../tools/subnets.ts";
 import type { LeasedUsers } from "./lease-ruleset.ts";
-import type { UserPeer } from "./vm-sockets.ts";
+import type { GatedStorage, ResetOptions, UserPeer } from "./vm-sockets.ts";
 import { storageKeys } from "./vm-ruleset.ts";
 
 /** A connection of a fake host. */
@@ -106,10 +106,11 @@ export class FakeVmKernel {
     connection.queuedBytes = 0;
   }
 
-  destroyConnections(user: number): void {
+  destroyConnections(user: number, _gated: GatedStorage, options?: ResetOptions): void {
     for (const each of this.#connections) {
       const orphaned = each.state === "orphan" && this.#isGated(each.endpoint);
       if (each.user !== user && !orphaned) continue;
+      if (options?.keepsIdle === true && each.state === "open" && each.queuedBytes === 0) continue;
       each.state = "gone";
       each.queuedBytes = 0;
     }

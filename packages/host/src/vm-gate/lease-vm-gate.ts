@@ -17,7 +17,7 @@ import {
 import type { GatedVm, VmGate, VmGateInspection, VmOpening } from "./vm-gate.ts";
 import type { AddedTaps } from "./tap-groups.ts";
 import { checkVms } from "./vm-ruleset.ts";
-import type { VmSockets } from "./vm-sockets.ts";
+import type { ResetOptions, VmSockets } from "./vm-sockets.ts";
 
 /** The VM gate. It applies the permit rule to the VMs' taps and users, and manages their storage connections. */
 export class LeaseVmGate implements VmGate {
@@ -101,11 +101,11 @@ export class LeaseVmGate implements VmGate {
     return this.#rule.stats();
   }
 
-  async resetStorage(vm: string): Promise<void> {
+  async resetStorage(vm: string, options?: ResetOptions): Promise<void> {
     const gated = this.#gated;
     const gatedVm = vmNamed(gated.gatedVms, vm);
     await this.#assertClosed(vm);
-    await this.#sockets.destroy(vmUser(gatedVm.number), gated);
+    await this.#sockets.destroy(vmUser(gatedVm.number), gated, options);
     // The gate is checked again, because `ss` runs outside the gate's queue so that it cannot delay the renewals of
     // other VMs.
     await this.#assertClosed(vm);

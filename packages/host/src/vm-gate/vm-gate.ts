@@ -2,6 +2,7 @@ import type { QuorateError } from "@quorate/contracts";
 import type { GateRenewal, GateClosing, GateStats } from "../gate/gate.ts";
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import type { AddedTaps } from "./tap-groups.ts";
+import type { ResetOptions } from "./vm-sockets.ts";
 
 /** A VM behind the gate. */
 export interface GatedVm {
@@ -106,7 +107,7 @@ export interface VmGate {
    * surviving process may try to reconnect, and is refused. Throws GATE_OPEN if the VM's storage gate is open, because
    * new connections would appear, and TOOL_FAILED if a connection remains.
    */
-  resetStorage(vm: string): Promise<void>;
+  resetStorage(vm: string, options?: ResetOptions): Promise<void>;
   /**
    * Returns the VMs that are connected to this storage and have no unacknowledged bytes. The storage is serving them,
    * even if it refuses new connections. Throws TOOL_FAILED.

@@ -16,13 +16,18 @@ export interface UserPeer extends StorageEndpoint {
   readonly user: number;
 }
 
+export interface ResetOptions {
+  /** Spares the connections that the process still has open and that have no queued bytes. */
+  readonly keepsIdle?: boolean;
+}
+
 /** Lists and destroys this host's TCP connections. */
 export interface VmSockets {
   /**
    * Destroys every TCP connection of the user, and every orphan (a socket whose process is gone, but which may hold
    * queued bytes) to the gated storage. Resolves once a listing confirms that they are gone. Throws TOOL_FAILED.
    */
-  destroy(user: number, gated: GatedStorage): Promise<void>;
+  destroy(user: number, gated: GatedStorage, options?: ResetOptions): Promise<void>;
   /**
    * Returns the users of VMs that were started outside Quorate and are connected to the gated storage. Throws
    * TOOL_FAILED.
@@ -54,10 +59,12 @@ export class RealVmSockets implements VmSockets {
     this.#processesDirectory = processesDirectory;
   }
 
-  async destroy(user: number, { storage, networks }: GatedStorage): Promise<void> {
+  async destroy(user: number, { storage, networks }: GatedStorage, options?: ResetOptions): Promise<void> {
     const endpoints = endpointKeys(storage);
     const isOrphan = ({ inode, peer, address, port }: Connection): boolean =>
       inode === 0 && (endpoints.has(peer) || isWithin({ address, port }, networks));
+    const isKept = (connection: Connection): boolean =>
+      options?.keepsIdle === true && connection.inode !== 0 && isHealthy(connection);
     let seen: ReadonlySet<string> | undefined;
     for (let round = 0; round <= MAX_ROUNDS; round += 1) {
       const found = (await this.#listForReset()).filter(
@@ -68,6 +75,7 @@ export class RealVmSockets implements VmSockets {
       const left = found.filter(
         (connection) =>
           mayHoldBytes(connection) &&
+          !isKept(connection) &&
           (first.has(connection.cookie) || endpoints.has(connection.peer) || isOrphan(connection)),
       );
       if (left.length === 0) return;

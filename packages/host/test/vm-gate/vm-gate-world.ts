@@ -30,6 +30,8 @@ export interface Wire {
   freezeProcess(): void;
   /** Makes the process close the connection normally. */
   endProcess(): void;
+  /** Whether this host still has the connection. */
+  isConnected(): boolean;
   /** Returns the bytes that the storage has buffered or read. */
   arrived(): number;
   /** Lets the storage read until the connection ends, and returns the total bytes. */
@@ -76,6 +78,7 @@ export function fakeVmWorld(): VmWorld {
         killProcess: async () => kernel.kill(vmUser(gatedVm.number)),
         freezeProcess: () => {},
         endProcess: () => {},
+        isConnected: () => connection.state === "open",
         arrived: () => connection.arrivedBytes,
         arrivedAtTheEnd: async () => {
           kernel.deliver(connection);
@@ -200,6 +203,7 @@ export class RealVmWorld implements VmWorld {
       killProcess: () => client.kill(),
       freezeProcess: () => process.kill(client.pid, "SIGSTOP"),
       endProcess: () => client.sendCommand("end"),
+      isConnected: () => this.cable.inHost("ss", "-Htn", "dport", "=", `:${storage.port}`).includes("ESTAB"),
       arrived: () => this.#receivedByPeer(),
       arrivedAtTheEnd: async () => {
         server.sendCommand("read");

@@ -223,12 +223,23 @@ describe.each([
       const arrived = wire.arrived();
       if (killed) await wire.killProcess();
       else wire.freezeProcess();
-      if (reset) await gate.resetStorage("alpha");
+      if (reset) await gate.resetStorage("alpha", { keepsIdle: true });
       expect(await renewFor(gate, 60_000_000, open)).toMatchObject({ outcome: "open" });
       expect(await wire.arrivedAtTheEnd()).toBeLessThanOrEqual(arrived);
       await gate.closeGate();
       await gate.resetStorage("alpha");
     }
+  });
+
+  test("a reset keeps an idle connection only on request", async () => {
+    const gate = await loaded();
+    await renewFor(gate, 60_000_000);
+    const wire = await world.wire(ALPHA, STORAGE4);
+    await gate.closeGate();
+    await gate.resetStorage("alpha", { keepsIdle: true });
+    expect(wire.isConnected()).toBe(true);
+    await gate.resetStorage("alpha");
+    expect(wire.isConnected()).toBe(false);
   });
 
   test("without a reset, a surviving process's queued bytes arrive once its gate reopens", async () => {

@@ -203,7 +203,7 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: RETIRE,
-        find: '  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm, ended });',
+        find: '  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm, ended, ...idle });',
         replace: '  Object.assign(facts, { storage: "clean", hasLeftovers: false, wasFoundOpen: false });',
       },
     ],

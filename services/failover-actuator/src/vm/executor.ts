@@ -132,7 +132,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       // An unmanaged domain has no user of its own, and so no connections that could be reset.
       if (!ruleset.has(step.vm)) return DONE;
       await ruleset.load();
-      await gate.resetStorage(step.vm);
+      await gate.resetStorage(step.vm, { keepsIdle: step.keepsIdle === true });
       await deps.storage.reset(step.vm, step.ended);
       return DONE;
     }
