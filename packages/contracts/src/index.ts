@@ -32,6 +32,8 @@ export * from "./vm/copy-notes.ts";
 export * from "./vm/devices.ts";
 export * from "./vm/disks.ts";
 export * from "./vm/features.ts";
+export * from "./vm/record.ts";
+export * from "./vm/stored-files.ts";
 export * from "./vm/fence-test.ts";
 export * from "./vm/filter.ts";
 export * from "./vm/firmware.ts";

@@ -6,7 +6,7 @@ import { z } from "zod";
 import { TermSchema } from "./voter-state.ts";
 import { NodeIdSchema } from "../cluster-config.ts";
 import { IssuerSchema } from "./issuer.ts";
-import { VmIdSchema, VmRecordSchema } from "./vm.ts";
+import { VmIdSchema, VmRecordSchema } from "../vm/record.ts";
 
 /** Identifies one state of the whole store. States are ordered by term, then by version. */
 export const RecordsRefSchema = z.object({

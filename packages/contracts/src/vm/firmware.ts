@@ -1,7 +1,7 @@
 /** A VM's UEFI variables and TPM state. See docs/adr/0053-replicate-uefi-and-tpm-state.md. */
 import { z } from "zod";
 import { NodeIdSchema } from "../cluster-config.ts";
-import { PlacementNameSchema, VmIdSchema } from "../messages/vm.ts";
+import { PlacementNameSchema, VmIdSchema } from "./record.ts";
 
 /** The variable store of an ARM guest has this size, and is nearly empty. */
 export const FIRMWARE_FILE_LIMIT_BYTES = 64 * 1024 * 1024;

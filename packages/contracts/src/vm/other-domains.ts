@@ -1,4 +1,5 @@
-import { VmIdSchema, type VmReport } from "../messages/vm.ts";
+import { VmIdSchema } from "./record.ts";
+import type { VmReport } from "../messages/vm.ts";
 import { printable } from "../util/printable.ts";
 
 /** The running domains that are not reported as instances. Consent to the end of a namesake must not cover the VM. */

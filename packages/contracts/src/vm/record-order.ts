@@ -1,5 +1,5 @@
 /** The one place that decides which of a VM's records is the newest, for the cores and for the queries. */
-import type { PlacementName, VmRecord } from "../messages/vm.ts";
+import type { PlacementName, VmRecord } from "./record.ts";
 
 export function comparePlacements(left: PlacementName, right: PlacementName): number {
   return left.term - right.term || left.number - right.number;

@@ -11,7 +11,7 @@ import {
 import { MaintenanceSchema } from "../../maintenance.ts";
 import { DecisionSchema } from "../journal.ts";
 import { ReasonSchema } from "../reason.ts";
-import { VmRecordSchema } from "../vm.ts";
+import { VmRecordSchema } from "../../vm/record.ts";
 import { answer, verb, recording } from "./verb.ts";
 
 export const ConfigHistoryEntrySchema = z.object({

@@ -9,7 +9,7 @@ import {
   VmIdSchema,
   VmMoveSchema,
   VmRecordSchema,
-} from "../vm.ts";
+} from "../../vm/record.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
 import { MigrationBandwidthSchema } from "../../vm/migration.ts";
 import { MovePurposeSchema } from "../../vm/balancing.ts";

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { MigrationRelaySchema } from "../../vm/migration.ts";
 import { NodeIdSchema } from "../../cluster-config.ts";
-import { DEFINITION_LIMIT_BYTES, VmIdSchema } from "../vm.ts";
+import { DEFINITION_LIMIT_BYTES, VmIdSchema } from "../../vm/record.ts";
 import {
   FirmwareIndexSchema,
   FirmwareStateSchema,

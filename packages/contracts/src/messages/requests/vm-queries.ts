@@ -4,13 +4,8 @@ import { TermSchema } from "../voter-state.ts";
 import { NodeIdSchema } from "../../cluster-config.ts";
 import { LeavingVmSchema } from "../../maintenance.ts";
 import { ReasonSchema } from "../reason.ts";
-import {
-  DEFINITION_LIMIT_BYTES,
-  PlacementNameSchema,
-  VmIdSchema,
-  VmRecordSchema,
-  VmReportSchema,
-} from "../vm.ts";
+import { DEFINITION_LIMIT_BYTES, PlacementNameSchema, VmIdSchema, VmRecordSchema } from "../../vm/record.ts";
+import { VmReportSchema } from "../vm.ts";
 import { FailbackWaitSchema, MovePlanSchema, REBALANCE_MOVES_MAXIMUM } from "../../vm/balancing.ts";
 import { VmDevicesSchema } from "../../vm/devices.ts";
 import { DiskConflictSchema } from "../../vm/disks.ts";

@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { NodeIdSchema } from "../../cluster-config.ts";
 import { ReplicationPlanSchema } from "../../vm/replication.ts";
-import { VmIdSchema } from "../vm.ts";
+import { VmIdSchema } from "../../vm/record.ts";
 import { answer, OptionalIssuerSchema, verb } from "./verb.ts";
 
 const path = () => z.string().max(4096).startsWith("/");

@@ -3,7 +3,7 @@
  * write in flight at most, and gives the screen up if either fails. So bytes are never reordered, repeated or skipped.
  */
 import { z } from "zod";
-import { VmIdSchema } from "../vm.ts";
+import { VmIdSchema } from "../../vm/record.ts";
 import { answer, verb } from "./verb.ts";
 
 /** The most that one read or write carries. */

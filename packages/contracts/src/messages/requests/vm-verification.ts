@@ -6,7 +6,7 @@ import {
   VerificationProgressSchema,
   VerificationResultSchema,
 } from "../../vm/verification.ts";
-import { VmIdSchema } from "../vm.ts";
+import { VmIdSchema } from "../../vm/record.ts";
 import { answer, OptionalIssuerSchema, verb } from "./verb.ts";
 
 const id = () => z.string().regex(/^[\da-f]{8}$/);

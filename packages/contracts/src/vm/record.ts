@@ -1,0 +1,208 @@
+/** A VM's record, which hosts store and report, and the names and limits that it uses. */
+import { z } from "zod";
+import { TermSchema } from "../messages/voter-state.ts";
+import { NodeIdSchema } from "../cluster-config.ts";
+import { MoveMarkSchema } from "./balancing.ts";
+
+/** A VM's name in libvirt. Older versions reject blanks: see the feature `names-with-blanks`. */
+export const VmIdSchema = z.string().regex(/^[A-Za-z0-9](?:[A-Za-z0-9_.+ -]{0,61}[A-Za-z0-9_.+-])?$/);
+export type VmId = z.infer<typeof VmIdSchema>;
+
+/**
+ * Every host parses a definition synchronously, in the process that renews its gates, so its size is limited. libvirt's
+ * own definitions have 5 to 20 KiB, and one with 255 disks has 3500 tags. Within these limits, parsing takes 30 ms at
+ * most.
+ */
+export const DEFINITION_LIMIT_BYTES = 256 * 1024;
+/** The limit on occurrences of `<`, which counts every tag, comment and the like. */
+export const DEFINITION_LIMIT_TAGS = 4000;
+/**
+ * The limit on occurrences of `xmlns`. libvirt's definitions have one or two. The parser copies each nested one for
+ * every element inside it.
+ */
+export const DEFINITION_LIMIT_NAMESPACES = 64;
+
+/**
+ * Identifies one placement, which allows one owner to start one VM once. A placement that was released is never used
+ * for another start. {0, 0} marks a VM that was found on its host before any master placed it.
+ */
+export const PlacementNameSchema = z.object({
+  term: TermSchema,
+  /** Increases with every decision of the term's master, even across restarts of its process. */
+  number: z.int().min(0),
+});
+export type PlacementName = z.infer<typeof PlacementNameSchema>;
+
+export const ViewNameSchema = z.object({ term: TermSchema, number: z.int().min(0) });
+export type ViewName = z.infer<typeof ViewNameSchema>;
+
+/**
+ * How a VM leaves its host in a drain or on a move command. The default is `live`.
+ * - `live`: by live migration.
+ * - `restart`: it is shut down and started on the other host.
+ * - `live-or-restart`: by live migration and, if that is aborted, by a restart.
+ */
+export const VmMoveSchema = z.enum(["live", "restart", "live-or-restart"]);
+export type VmMove = z.infer<typeof VmMoveSchema>;
+
+/** The upper limit of `machines.relocate_after`, and of a VM's own value: one day. */
+export const RELOCATE_AFTER_MAXIMUM_MS = 86_400_000;
+
+/**
+ * An entry of a record's `started.given`. It means that the VM's process and interfaces were created by libvirt alone,
+ * so no gate can tell them from others. Like the other entries it is plain text, so a version that does not know it
+ * still shows it.
+ */
+export const UNGATED_PROCESS_NOTE = "a process that libvirt started by itself";
+
+/** What a NIC is connected to. `kind` is its type, followed by that of its `<virtualport>` in parentheses. */
+const NicLinkSchema = z.object({ kind: z.string(), source: z.string(), network: z.string().optional() });
+export type NicLink = z.infer<typeof NicLinkSchema>;
+
+/** One VM in its owner's inventory. Only the owner writes the record. */
+export const VmRecordSchema = z.object({
+  vm: VmIdSchema,
+  /** The placement under which the writer owns, or owned, the VM. */
+  placement: PlacementNameSchema,
+  /** Increases with every change that the writer makes under one placement. */
+  revision: z.int().min(0),
+  /**
+   * The serial of the newest command from the cluster's records that this record includes (ADR 51). Missing means none.
+   */
+  applied: z.int().min(0).optional(),
+  /** The SHA-256 of the VM's definition (its libvirt XML) in hex, under which the text is stored. */
+  definition: z.string(),
+  memoryMib: z.int().min(0),
+  vcpus: z.int().min(0),
+  /** A VM with a higher priority is placed first. */
+  prio: z.int(),
+  /** The desired state. "undefined" means that the VM is no longer to be managed. */
+  wanted: z.enum(["running", "stopped", "undefined"]),
+  /** `local` means that the VM's disks exist only on the writer's host. */
+  storage: z.enum(["shared", "local"]),
+  /** The sorted names of the storages that the VM's disks need. */
+  storages: z.array(z.string()),
+  /**
+   * The host-local overlay file that the guest has written to since a snapshot of a shared disk was taken. Starting the
+   * VM from the shared disk would lose those writes. Null or missing means that there is none.
+   */
+  snapshot: z.string().nullable().optional(),
+  /** Whether the VM is moved by live migration or by a restart. */
+  move: VmMoveSchema.optional(),
+  /** The preferred host for the VM's first start, or for one by a libvirt tool. The host that starts the VM removes this field. */
+  firstNode: NodeIdSchema.optional(),
+  /**
+   * The VM is to run only if the libvirt tool that waits on its host starts it, and is stopped otherwise (ADR 93). The host
+   * removes this field once the record has the new instance's images. Older versions drop it.
+   */
+  onlyByTool: z.literal(true).optional(),
+  /** A command on that host is to have the disks of the stopped VM, which does not start meanwhile (ADR 79). */
+  hold: z.object({ id: z.uuid(), node: NodeIdSchema }).optional(),
+  /**
+   * Set by `vm release`, together with the desired state "undefined" (ADR 81). `process` identifies the QEMU process that
+   * keeps its placement until it ends, and is null if the VM was stopped.
+   */
+  handedBack: z.object({ process: z.string().nullable() }).optional(),
+  /** The VM's last move. Older versions drop it. */
+  moved: MoveMarkSchema.optional(),
+  /** The last probe that the VM has passed on any host, as text. Older versions drop it. */
+  passedProbe: z.string().optional(),
+  /** Overrides `machines.relocate_after` for this VM. Null or missing: the cluster's value applies. */
+  relocateAfterMs: z.int().min(0).nullable().optional(),
+  /**
+   * False if some of the VM's I/O bypasses the gates (macvtap, hostdev and the like), so that a lease alone does not
+   * fence it.
+   */
+  gated: z.boolean(),
+  /**
+   * The VM was gated until a change outside Quorate, which no `vm define` has accepted since (ADR 92). It means nothing
+   * while the VM is gated. Older versions drop it.
+   */
+  failoverEnded: z.boolean().optional(),
+  /**
+   * The lease does not stop the writes to some disk. Its storage does, once the next owner has had it refuse the old host.
+   * Missing means false.
+   */
+  fencedByStorage: z.boolean().optional(),
+  /**
+   * Describes the instance under this placement, and is written before it starts. The VM's definition may have changed
+   * since, and applies from the next start. It is null or missing if nothing was started, or if an older version
+   * started it.
+   */
+  started: z
+    .object({
+      definition: z.string(),
+      gated: z.boolean(),
+      fencedByStorage: z.boolean().optional(),
+      /**
+       * Descriptions of what was added to the running instance but is not in its definition, and so is lost at a
+       * restart.
+       */
+      given: z.array(z.string()).optional(),
+      /** Why a lease does not fence the instance, as far as a comparison with the running domain has shown. */
+      ungated: z.array(z.string()).optional(),
+      /** The targets of the disks that lack the error policy or the cache mode that a start gives them. */
+      unprepared: z.array(z.string()).optional(),
+      /** The instance has a disk of its host that the next definition lacks. */
+      hasLocalDisk: z.boolean().optional(),
+      /** The instance's NICs on bridges, devices and libvirt networks that `definition` does not use. */
+      addedNics: z.array(NicLinkSchema).optional(),
+      /** The instance has no guest, and serves the `hold` with this id. */
+      hold: z.string().optional(),
+      /** A note on each detached disk and changed medium, which a restart brings back. */
+      removed: z.array(z.string()).optional(),
+      /** The source's `released.ranWith`, until this host has compared the instance that has migrated here. */
+      arrivedWith: z.string().optional(),
+      /** The instance's memory and CPUs, if it has more than its next start will give it. */
+      size: z.object({ memoryMib: z.int().min(0), vcpus: z.int().min(0) }).optional(),
+    })
+    .nullable()
+    .optional(),
+  /**
+   * Whether the writer paused the guest because it had no lease. If so, it also resumes the guest, even in a later
+   * incarnation. Older versions omit this.
+   */
+  suspended: z.boolean().optional(),
+  /**
+   * The host's node is stopped briefly while the VM keeps running, so other hosts wait a while before they relocate it.
+   */
+  returns: z.boolean().optional(),
+  /**
+   * A guarantee by the record's holder: since this was set, any ungated instance here was started under an armed
+   * watchdog, which resets the host at most this long after it was last fed. It is never withdrawn, so every later
+   * holder starts the VM under a watchdog or not at all. Missing means no guarantee.
+   */
+  watchdogUs: z.int().min(1).optional(),
+  /**
+   * An operator has asked, as of `revision`, that the instance under this placement keep running without a lease (ADR
+   * 46).
+   * - `asked`: not all hosts have stored the mark yet.
+   * - `open`: the gates are open without a timeout.
+   * - `ending`: the gates are about to get their timeout back.
+   */
+  unprotected: z.object({ revision: z.int().min(0), stage: z.enum(["asked", "open", "ending"]) }).optional(),
+  /**
+   * The placement has ended on the writer's host: no instance is left and none will be started under it. This is
+   * written to disk before it is reported. `to` is the placement of the target of a live migration, and `ranWith`
+   * the definition of the instance that went there, if that is not the record's. `removed` is that instance's too.
+   */
+  released: z
+    .object({
+      to: PlacementNameSchema.nullable(),
+      ranWith: z.string().optional(),
+      removed: z.array(z.string()).optional(),
+    })
+    .nullable(),
+});
+export type VmRecord = z.infer<typeof VmRecordSchema>;
+
+/**
+ * Every host stores this mark. It means that `vm` may run on `node` without a lease, until a newer record revokes that.
+ */
+export const UnprotectedMarkSchema = z.object({
+  vm: VmIdSchema,
+  node: NodeIdSchema,
+  placement: PlacementNameSchema,
+  revision: z.int().min(0),
+});
+export type UnprotectedMark = z.infer<typeof UnprotectedMarkSchema>;

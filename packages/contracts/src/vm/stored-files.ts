@@ -1,0 +1,32 @@
+/** The files in which the failover-actuator keeps its state about VMs. */
+import { z } from "zod";
+import { WatchdogConfigSchema } from "../cluster-config.ts";
+import { PlacementNameSchema, UnprotectedMarkSchema, VmIdSchema, VmRecordSchema } from "./record.ts";
+
+/** The file that holds a host's inventory. */
+export const VmInventoryFileSchema = z.object({
+  records: z.array(VmRecordSchema),
+  marks: z.array(UnprotectedMarkSchema).optional(),
+  /**
+   * Records of forgotten VMs with blanks in their names. They are separate in the file only, because an older version
+   * would reject them in `records`.
+   */
+  forgotten: z.array(VmRecordSchema).optional(),
+  /** The targets of live migrations that have no record yet. Older versions drop this. */
+  arrivals: z.array(z.object({ vm: VmIdSchema, placement: PlacementNameSchema })).optional(),
+  /** Every VM that relies on the armed watchdog has a record in this file. Older versions drop this. */
+  coversWatchdog: z.boolean().optional(),
+});
+export type VmInventory = z.infer<typeof VmInventoryFileSchema>;
+/** The file `life.state`, which counts the incarnations of the failover-actuator. */
+export const VmIncarnationFileSchema = z.object({
+  incarnation: z.int().min(0),
+  /** The host's newest placement under a version that did not save firmware state. Such a version drops this field. */
+  firmwareUnsavedUntil: PlacementNameSchema.optional(),
+  /** The start guard's hook looks for this field. A version that does not know the guard drops it, which lifts the guard. */
+  permitsStarts: z.boolean().optional(),
+  /** The first incarnation after the last one of a version that could leave holes in a copy. Such a version drops this field. */
+  verifyingSince: z.int().optional(),
+});
+/** The file that names the watchdog that this host has armed and not yet disarmed. */
+export const ArmedWatchdogFileSchema = z.object({ watchdog: WatchdogConfigSchema.nullable() });
