@@ -192,6 +192,11 @@ class FakeHypervisor implements Hypervisor {
     return [];
   }
 
+  async isPauseStuck(): Promise<boolean> {
+    this.#assertAvailable();
+    return false;
+  }
+
   async pingAgent(): Promise<string | null> {
     this.#assertAvailable();
     return "it has no guest agent";

@@ -240,6 +240,8 @@ export interface Hypervisor {
   forgetEnd(name: string): void;
   /** Returns the events since the last call. */
   takeGuestEvents(): GuestEvent[];
+  /** Whether the VM counts as paused, but its QEMU does not answer, as while it waits for a request to its storage. */
+  isPauseStuck(name: string): Promise<boolean>;
   /** Returns why the guest's agent does not answer, or null if it does. */
   pingAgent(name: string): Promise<string | null>;
   /** Returns what shows that the VM is being backed up, or null if nothing does. */

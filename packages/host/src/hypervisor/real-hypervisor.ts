@@ -299,6 +299,17 @@ class RealHypervisor implements Hypervisor {
     return this.#events.log.take();
   }
 
+  async isPauseStuck(name: string): Promise<boolean> {
+    const isPaused = (each: DomainProcess) => each.name === name && each.process === "paused";
+    if (!(await queryStates(this.#libvirt.session)).some(isPaused)) return false;
+    return await this.#libvirt
+      .runOnActive(name, (domain) => ["domblkerror", domain], JOBS_TIMEOUT_MS)
+      .then(
+        () => false,
+        () => true,
+      );
+  }
+
   pingAgent(name: string): Promise<string | null> {
     return pingAgent((command) => this.#libvirt.runOnActive(name, command));
   }

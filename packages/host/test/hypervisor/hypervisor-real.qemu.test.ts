@@ -263,6 +263,16 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
     expect(await hypervisor.setClock("a")).toContain("no guest agent");
   });
 
+  it("tell a pause that is stuck from one that is complete", async () => {
+    const { hypervisor } = world;
+    await hypervisor.start("a", prepared("a", 1), { paused: true });
+    expect(await hypervisor.isPauseStuck("a")).toBe(false);
+    await shell("kill -STOP $(cat /run/libvirt/qemu/a.pid)");
+    const isStuck = await hypervisor.isPauseStuck("a");
+    await shell("kill -CONT $(cat /run/libvirt/qemu/a.pid)");
+    expect(isStuck).toBe(true);
+  });
+
   it("run each VM as its own user, and leave no process behind a destroyed one", async () => {
     const number = vmNumber(UUID);
     await world.hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number }));

@@ -132,7 +132,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       // An unmanaged domain has no user of its own, and so no connections that could be reset.
       if (!ruleset.has(step.vm)) return DONE;
       await ruleset.load();
-      await gate.resetStorage(step.vm, { keepsIdle: step.keepsIdle === true });
+      await gate.resetStorage(step.vm, { keepsIdle: await keepsIdle(step, hypervisor) });
       await deps.storage.reset(step.vm, step.ended);
       return DONE;
     }
@@ -235,6 +235,11 @@ async function domainsOf({ hypervisor, released, identityOf, definitions, likely
   });
   const areLater = await Promise.all(domains.map(({ name }) => released().hasEnded(name)));
   return domains.filter((_, index) => areLater[index] !== true);
+}
+
+/** A connection that waits for a lost answer looks idle too, and only a reset ends that wait. */
+async function keepsIdle(step: VmStep & { kind: "reset-storage" }, hypervisor: Hypervisor): Promise<boolean> {
+  return step.keepsIdle === true && !(await hypervisor.isPauseStuck(step.vm).catch(() => true));
 }
 
 async function destroy({ vm, isGone }: VmStep & { kind: "destroy-copy" }, deps: VmDeps): Promise<void> {
