@@ -167,10 +167,15 @@ export class RecordsCache {
     this.#isStoredHere = true;
   }
 
+  /** Only an old host explains why a member has not answered the master. Otherwise the read must be repeated. */
+  distrusts({ isUnsure = false }: RecordsAnswer): boolean {
+    return isUnsure && !this.#hasLiveOldHost();
+  }
+
   /** Takes the answer to a read since `ref`. Returns null if it changes nothing. */
-  take({ delta, term, isUnsure = false }: RecordsAnswer): RecordsUpdate | null {
-    // Only an old host explains why a member has not answered. Otherwise the read is repeated.
-    if (isUnsure && !this.#hasLiveOldHost()) return null;
+  take(answer: RecordsAnswer): RecordsUpdate | null {
+    if (this.distrusts(answer)) return null;
+    const { delta, term } = answer;
     const knownTerm = this.#loop.cluster.desired?.term;
     // A master that does not know yet that it was replaced may lack its successor's commits.
     if (term < (knownTerm ?? 0)) return null;

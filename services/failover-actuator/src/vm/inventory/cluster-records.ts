@@ -7,7 +7,7 @@ import {
   type Replication,
   type VmId,
 } from "@quorate/contracts";
-import { serialQueue } from "@quorate/contracts/jobs";
+import { poll, serialQueue } from "@quorate/contracts/jobs";
 import {
   type CommitKind,
   type DesiredVms,
@@ -26,6 +26,8 @@ const SERVICE = "config-distributor";
 const READ_LIMIT_MS = 3000;
 /** Longer than the master takes to respond, whether or not the commit succeeds. */
 const COMMIT_LIMIT_MS = 6500;
+/** A master that has no records asks the silent members again after two seconds. */
+const UNSURE_WAIT = { everyMs: 100, limitMs: 2500 };
 
 export type { DesiredWrite };
 
@@ -103,8 +105,12 @@ export class ClusterRecords {
     if (this.#cache.hasOldHosts) return false;
     if (this.#quorum.leader === null) await this.#askForMaster();
     try {
-      await this.#read();
-      return this.#cache.ref !== null;
+      if ((await poll(() => this.#read(), UNSURE_WAIT)) !== null) return this.#cache.ref !== null;
+      throw new QuorateError(
+        "NOT_QUORATE",
+        "Too few hosts answer the master, so no quorum can store the command. Nothing was changed.",
+        "See what is missing: quorate status. Then try again.",
+      );
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       const { leader } = this.#quorum;
@@ -235,16 +241,16 @@ export class ClusterRecords {
 
   /**
    * Serialises the reads, because each returns a delta on the cached ref. A read from a new master does not wait for
-   * the old one.
+   * the old one. Returns false if the answer does not show whether there are records.
    */
-  #read(): Promise<void> {
+  #read(): Promise<boolean> {
     const asked = this.#quorum;
     if (this.#readingFor !== asked) this.#enqueueRead = serialQueue();
     this.#readingFor = asked;
     return this.#enqueueRead(() => this.#readFrom(asked));
   }
 
-  async #readFrom({ leader }: Mastership): Promise<void> {
+  async #readFrom({ leader }: Mastership): Promise<boolean> {
     const { bus } = this.#options;
     const node = leader ?? bus.nodeId;
     const since = this.#cache.ref;
@@ -253,6 +259,7 @@ export class ClusterRecords {
       // A read from another master has changed the cache meanwhile, so the delta no longer applies.
       if (this.#cache.ref !== since) return await this.#readFrom(this.#quorum);
       if (answer.delta !== null || leader !== null) this.#take(answer);
+      return !this.#cache.distrusts(answer);
     } catch (error) {
       const isRefused = error instanceof QuorateError && ["NOT_MASTER", "NOT_QUORATE"].includes(error.code);
       if (isRefused && node === bus.nodeId) this.#cache.noteRefusedHere();
