@@ -72,6 +72,11 @@ export const LIBVIRT_TOOL_DECISIONS = {
     rule: "QEMU writes a checkpoint's bitmaps only when it ends or migrates. A checkpoint without them is deleted, because it would make a full backup fail too.",
     otherwise: "After a shutdown or a live migration, incremental backups would have continued.",
   },
+  VM_SNAPSHOT_METADATA_REMOVED: {
+    weight: "detail",
+    rule: "Quorate removes libvirt's metadata of a managed VM's snapshots and checkpoints only after a quorum has stored their list, and never their data.",
+    otherwise: "libvirt would have refused the live migration, or listed what was deleted on another host.",
+  },
   VM_SNAPSHOTS_STORED: {
     weight: "notable",
     rule: "A quorum stores libvirt's list of a VM's snapshots and checkpoints, and the VM's next host gets it.",

@@ -175,6 +175,7 @@ until virsh domjobinfo vm1 | grep -q Outgoing; do sleep 0.1; done; virsh define 
     await expect.poll(definedOn, POLL).toEqual([4]);
     await expect.poll(() => on(4, "virsh desc vm1 --config"), POLL).toBe("moving");
     expect(await log()).not.toMatch(/VM_DOMAIN_REPLACED|VM_EDIT_UNDONE/);
+    expect(await on(2, "quorate log --level detail --json")).toContain("VM_SNAPSHOT_METADATA_REMOVED");
     await expect.poll(snapshots, POLL).toBe(`first\n${ODD_NAME}`);
     await on(4, "virsh snapshot-delete vm1 --current");
     await expect.poll(log, POLL).toContain("snapshots (1)");

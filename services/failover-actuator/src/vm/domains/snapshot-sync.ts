@@ -67,7 +67,7 @@ export class SnapshotSync {
     const wanted = new Set(entries.map(keyOf));
     const known = new Map(local.entries.map((entry) => [keyOf(entry), entry.xml]));
     const surplus = local.entries.filter((entry) => !wanted.has(keyOf(entry)));
-    for (const entry of surplus.toReversed()) await persistent.forget(domain.uuid, entry);
+    await this.#forget(domain, surplus, "the cluster's list no longer has them");
     const written = new Set<string>();
     for (const stored of entries) {
       const entry = await this.#prepared(stored, definition);
@@ -87,12 +87,19 @@ export class SnapshotSync {
 
   /** libvirt migrates no domain that has snapshots. The host that has the VM afterwards gets them back. */
   async removeForMigration(domain: Domain): Promise<void> {
-    const { persistent, baselines } = this.#deps;
+    const { baselines } = this.#deps;
     const { entries } = await this.store(domain);
     const { snapshot = [], checkpoint = [] } = Object.groupBy(entries, ({ kind }) => kind);
     if (snapshot.length === 0) return;
     await baselines.update(domain, { catalog: baselineOf({ entries: checkpoint, current: null }) });
-    for (const entry of snapshot.toReversed()) await persistent.forget(domain.uuid, entry);
+    await this.#forget(domain, snapshot, "libvirt migrates no VM that has any. Its next host gets them back");
+  }
+
+  async #forget({ vm, uuid }: Domain, entries: readonly CatalogEntry[], why: string): Promise<void> {
+    if (entries.length === 0) return;
+    const message = `libvirt's metadata of ${entries.length} snapshots or checkpoints of ${vm} is being removed here, because ${why}.`;
+    this.#deps.logReason({ code: "VM_SNAPSHOT_METADATA_REMOVED", message, facts: { vm } });
+    for (const entry of entries.toReversed()) await this.#deps.persistent.forget(uuid, entry);
   }
 
   /** A crash breaks them all, and backup programs then fail even at a full backup. The next pass stores the deletion. */
