@@ -6,6 +6,7 @@ const HERE: RemovalLine = { vm: "a", keeper: 1, state: "running", storage: "shar
 it.each<[Removal["quorum"], Partial<RemovalLine>, boolean]>([
   ["kept", {}, false],
   ["kept", { storage: "local" }, true],
+  ["kept", { hasLocalDisk: true }, true],
   ["kept", { move: "restart" }, true],
   ["kept", { noOtherHost: "no room" }, true],
   ["kept", { keeper: 2, storage: "local" }, false],

@@ -5,6 +5,7 @@ import { type Action, commandLineOf } from "./actions.ts";
 import { groupPreview } from "./group-actions.ts";
 import type { VmLine, VmList, VmPlan } from "./vm/schema.ts";
 import { currentCopies, keptCopiesNotes } from "./vm/copy-texts.ts";
+import { usesLocalDisk } from "./vm/lines.ts";
 import { localTime } from "./local-time.ts";
 import { parseDuration } from "./parse-time.ts";
 import { policyText } from "./policy-action.ts";
@@ -171,9 +172,10 @@ function drainPreview(node: NodeId, time: string, { status, machines, plan }: Pr
   const loss = status.losses.find((each) => each.node === node);
   const here = (machines?.machines ?? []).filter((line) => line.node === node && line.state !== "stopped");
   const stuck = new Map((plan?.left ?? []).map(({ vm, reason }) => [vm, reason.message]));
-  for (const { vm, storage, unprotected } of here) {
+  for (const line of here) {
+    const { vm, unprotected } = line;
     if (unprotected) stuck.set(vm, "it is unprotected");
-    if (storage === "local" && !stuck.has(vm)) stuck.set(vm, "its disk is on that host only");
+    if (usesLocalDisk(line) && !stuck.has(vm)) stuck.set(vm, "its disk is on that host only");
   }
   const targets = new Map((plan?.placed ?? []).map(({ vm, to }) => [vm, to]));
   const leaving = here.filter(({ vm }) => !stuck.has(vm));
@@ -206,7 +208,7 @@ function vmMovePreview(
   status: Status,
 ): PartialPreview {
   const target = nodeOf(status, node);
-  const stays = line?.storage === "local" ? [`The disk of ${vm} is on its host only.`] : [];
+  const stays = line !== undefined && usesLocalDisk(line) ? [`The disk of ${vm} is on its host only.`] : [];
   return {
     effects: [`${vm} moves to node ${node}: live if its policy allows it, otherwise by a restart there.`],
     obstacles: [

@@ -47,6 +47,7 @@ export {
   releasedOf,
   unprotectedOf,
   type DesiredState,
+  usesLocalDisk,
 } from "./vm/lines.ts";
 export {
   type CopyLine,

@@ -59,11 +59,11 @@ function leavingWith(
   isWanted: (vm: VmId) => boolean,
 ): PlanVm[] {
   return managedVms(context).flatMap(({ entry, newest }) => {
-    const { wanted, storage, unprotected, move } = newest.record;
+    const { wanted, unprotected, move } = newest.record;
     const leaves =
       entry.state.owner === state.owner && entry.state.name !== "migrating" && wanted === "running";
     if (!leaves || entry.vm === vm || !isWanted(entry.vm)) return [];
-    if (storage === "local" || unprotected !== undefined) return [];
+    if (runsOnLocalDisk(newest.record) || unprotected !== undefined) return [];
     const companion = planVmOf(context, entry, newest);
     return [(move ?? "live") === "live" ? forLiveMigration(context, entry, companion) : companion];
   });

@@ -145,4 +145,12 @@ virsh attach-interface idle bridge vmbr0 --model virtio --live; virsh snapshot-c
     await expect.poll(() => problem("failover_ended"), POLL).toBeUndefined();
     await expect.poll(plan, POLL).toMatchObject({ placed: withSpare() });
   });
+
+  it("keep a drain from waiting for a VM that has got a local disk", async () => {
+    await run(
+      "quorate vm stop --wait vm1; truncate -s 1M /var/lib/c.raw; virsh attach-disk spare /var/lib/c.raw vdc --live",
+    );
+    await expect.poll(() => shown("spare"), POLL).toMatchObject({ storage: "shared", hasLocalDisk: true });
+    expect(JSON.parse(await run(`quorate node drain ${home} --json`))).toMatchObject({ left: ["spare"] });
+  });
 });

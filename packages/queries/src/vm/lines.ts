@@ -115,6 +115,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         ...(replication === undefined ? {} : { replication }),
         obstacles: [...obstaclesOf(obstacles, record), ...(isHeldBack ? [neighbourText(neighbour)] : [])],
         ...endedFailoverOf(record),
+        ...(record.started?.hasLocalDisk === true && { hasLocalDisk: true as const }),
         ...(record.started?.unprepared && { unpreparedDisks: record.started.unprepared }),
         elsewhere: [...new Set(notes)],
         ...(offers === undefined ? {} : { offers }),
@@ -286,6 +287,11 @@ function pauseText({ vm, pausedBy }: InstanceReport): string {
     return `its guest has panicked, and is preserved as its definition says (on_crash). ${restart}`;
   if (pausedBy === "watchdog") return `its guest hung, and its <watchdog> has paused it. ${restart}`;
   return `somebody paused it without Quorate, perhaps for a backup, so it is left alone. To resume it, run on its host: virsh resume ${quotedForShell(vm)}`;
+}
+
+/** Such a VM is not live-migrated. */
+export function usesLocalDisk({ storage, hasLocalDisk }: Pick<VmLine, "storage" | "hasLocalDisk">): boolean {
+  return storage === "local" || hasLocalDisk === true;
 }
 
 function obstaclesOf(named: readonly string[], record: VmRecord): string[] {

@@ -47,6 +47,12 @@ const VmLineSchema = z
       .describe(
         "Set if a change outside Quorate has caused those obstacles: of the running instance alone, or of its definition.",
       ),
+    hasLocalDisk: z
+      .literal(true)
+      .optional()
+      .describe(
+        "Set if it runs with a local disk that its definition lacks, and so cannot be live-migrated.",
+      ),
     unpreparedDisks: texts
       .optional()
       .describe("The attached disks that would give its guest I/O errors in an outage."),

@@ -6,6 +6,7 @@ import {
   stateText,
   fetchVmKnowledge,
   type KnownVms,
+  usesLocalDisk,
   type VmLine,
   vmLines,
   parseConfiguration,
@@ -202,7 +203,7 @@ async function waitUntilEmpty(
         hasPrintedHint = true;
         progress(`Ctrl-C ends the waiting, not the drain. To end the drain: quorate node undrain ${node}\n`);
       }
-      const stuck = here.filter(({ storage, unprotected }) => storage === "local" || unprotected);
+      const stuck = here.filter((line) => usesLocalDisk(line) || line.unprotected);
       if (master !== null && here.length === stuck.length) {
         if (stuck.length === 0) return empty();
         const json = { node, until, left: stuck.map(({ vm }) => vm) };
@@ -246,7 +247,7 @@ function hostsRemedy(vm: string): string {
 function stuckText(node: NodeId, stuck: readonly VmLine[]): string {
   const sentence = (lines: readonly VmLine[], rest: string) =>
     lines.length === 0 ? "" : `Node ${node} still runs ${lines.map(({ vm }) => vm).join(", ")}, ${rest}\n`;
-  const local = stuck.filter(({ storage }) => storage === "local");
+  const local = stuck.filter(usesLocalDisk);
   const others = stuck.filter((line) => !local.includes(line));
   const stops = local.map(({ vm }) => `quorate vm stop ${quotedForShell(vm)}`).join("; ");
   const names = others.map(({ vm }) => quotedForShell(vm)).join(" ");

@@ -1,6 +1,6 @@
 /** Decides which VMs would suffer if Quorate were removed from this host. */
 import type { NodeId } from "@quorate/contracts";
-import type { VmLine } from "@quorate/queries";
+import { usesLocalDisk, type VmLine } from "@quorate/queries";
 
 export type RemovalLine = Pick<
   VmLine,
@@ -8,6 +8,7 @@ export type RemovalLine = Pick<
   | "keeper"
   | "state"
   | "storage"
+  | "hasLocalDisk"
   | "unprotected"
   | "followsTools"
   | "replication"
@@ -41,6 +42,6 @@ export function harmOf(removal: Removal, line: RemovalLine): string | null {
   }
   if (quorum === "ends" || (quorum === "none" && keeper === node))
     return "would have no network or storage without a quorum";
-  const canMigrate = storage !== "local" && line.move !== "restart" && typeof line.noOtherHost !== "string";
+  const canMigrate = !usesLocalDisk(line) && line.move !== "restart" && typeof line.noOtherHost !== "string";
   return keeper === node && !canMigrate ? "cannot be live-migrated, and would be shut down" : null;
 }

@@ -1,6 +1,7 @@
 /** The conditions for a live migration that a VM can do without: rebalancing, failback and the return after a drain. */
 import { hostsWithout, type MovePurpose, type NodeId, type VmRecord } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
+import { runsOnLocalDisk } from "../../placement.ts";
 import { Layout, type Resident } from "../../planner/layout.ts";
 import { backupOf } from "../backup-waits.ts";
 import { forLiveMigration, unlikeHosts, whyUnlike } from "../migration-cpu.ts";
@@ -65,7 +66,7 @@ export function whyStays(context: RelocatorContext, entry: OwnedEntry, record: V
   const { name, owner } = entry.state;
   if (name !== "placed") return "it is being moved";
   if ((record.snapshot ?? null) !== null) return "it writes to a snapshot";
-  if (record.storage === "local") return "its disk is on its host only";
+  if (runsOnLocalDisk(record)) return "its disk is on its host only";
   if (record.unprotected !== undefined) return "it is unprotected";
   if (record.move === "restart") return "it is set to restart when it moves";
   const instance = instanceAt(context, owner, entry.vm);
