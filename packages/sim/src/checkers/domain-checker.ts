@@ -65,28 +65,29 @@ export class DomainChecker {
   }
 }
 
-/** With `follow`, each VM is persistent on exactly the host with its newest record, unless its disks are held. */
-export function misplacedDomains({
-  all,
-  libvirtTools,
-}: {
-  all: readonly Host[];
-  libvirtTools: Schedule["libvirtTools"];
-}): string[] {
+/**
+ * With `follow`, each VM is persistent on exactly the host with its newest record, unless its disks are held.
+ * A host that was removed while it was off never learns what has become of its VMs, so only `listed` hosts count.
+ */
+export function misplacedDomains(
+  { all, libvirtTools }: { all: readonly Host[]; libvirtTools: Schedule["libvirtTools"] },
+  listed: readonly { id: number }[],
+): string[] {
+  const hosts = all.filter((host) => host.up && listed.some(({ id }) => id === host.id));
   const stored = all.flatMap(({ id, disk }) =>
     disk.vmInventory.records.map((record) => ({ node: id, record })),
   );
   return [...Map.groupBy(stored, ({ record }) => record.vm).values()].flatMap((records) => {
     const newest = newestRecordOf(records);
-    const owner = all.find(({ id, up }) => up && id === newest?.node);
+    const owner = hosts.find(({ id }) => id === newest?.node);
     if (newest === undefined || owner === undefined) return [];
     const { vm, wanted, hold, definition } = newest.record;
     const isFollowed = libvirtTools === "follow" && wanted !== "undefined";
-    return all.flatMap((host) => {
+    return hosts.flatMap((host) => {
       const text = host.disk.definitions.get(vm);
       const expected = isFollowed && host === owner && hold === undefined ? prepared(definition) : undefined;
       const isPlain = !isFollowed && text !== undefined && !hasOwnUser(text);
-      return !host.up || isPlain || text === expected
+      return isPlain || text === expected
         ? []
         : `node ${host.id} defines ${vm} as "${text ?? ""}", not "${expected ?? ""}"`;
     });

@@ -94,9 +94,11 @@ export class LivenessChecker {
     }
     missing.push(...(world.vmChecker?.missing() ?? []), ...world.maintenance.missing());
     missing.push(...world.all.flatMap(phantomsOn));
-    if (world.libvirtTools !== undefined && missing.length === 0) missing.push(...misplacedDomains(world));
     const newest = newestRevision(world.all);
-    for (const { id } of configOf(newest.text).nodes) {
+    const { nodes } = configOf(newest.text);
+    if (world.libvirtTools !== undefined && missing.length === 0)
+      missing.push(...misplacedDomains(world, nodes));
+    for (const { id } of nodes) {
       const host = world.hosts.get(id);
       if (host === undefined || !host.up) continue;
       const { revision, evaluator } = host.disk;
