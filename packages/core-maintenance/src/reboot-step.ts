@@ -1,6 +1,6 @@
 /** The master's step of a rolling reboot. It is called with a fresh view of the cluster until the run is over. */
 import type { RebootRun } from "@quorate/contracts";
-import { LIMITS_MS, missingVoter } from "./obstacles.ts";
+import { LIMITS_MS, missingVoter, waitFor } from "./obstacles.ts";
 import { type Action, PHASES, type Situation, undrain, type Verdict } from "./reboot-phases.ts";
 import { endRun } from "./reboot-plan.ts";
 import type { HostView } from "./view.ts";
@@ -54,6 +54,9 @@ function verdictOf(input: Input, phaseMs: number): Verdict {
   const { run, view } = input;
   const { node, phase } = run.step;
   const host = view.hosts.find((each) => each.node === node);
+  // A run that took its drain for ended would forget it, and the host would stay drained for a day.
+  if (run.drain !== null && (run.end !== null || phase === "return") && !view.isConfigCommitted)
+    return waitFor("The master's configuration is not committed yet.");
   if (run.end !== null) return cleanUp(input, host);
   if (host === undefined) return { failure: `Node ${node} has been removed from the cluster.` };
   if (host.own?.failure?.run === run.id) return { failure: `Node ${node}: ${host.own.failure.why}` };

@@ -21,6 +21,8 @@ export interface ClusterView {
   readonly hosts: readonly HostView[];
   readonly lacksWitness: boolean;
   readonly isDisarmed: boolean;
+  /** Otherwise the hosts' drains are from a configuration that is outdated, or may never take effect. */
+  readonly isConfigCommitted: boolean;
 }
 
 export interface VmView {

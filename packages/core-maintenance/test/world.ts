@@ -224,6 +224,7 @@ export class World {
       })),
       lacksWitness: this.faults.has("witness"),
       isDisarmed: false,
+      isConfigCommitted: true,
     };
   }
 

@@ -26,7 +26,7 @@ export async function observeHosts(
   bus: Bus,
   { master, quorum, boots, runs }: ClusterState,
 ): Promise<ClusterView> {
-  const { config } = await readConfiguration(bus, master);
+  const { config, stored } = await readConfiguration(bus, master);
   const wallMs = Date.now();
   const members = quorum.view.members.map(({ node }) => node);
   const nodes = config.nodes.map((host) =>
@@ -65,6 +65,7 @@ export async function observeHosts(
     hosts: await Promise.all(hosts),
     lacksWitness: config.witness !== undefined && !members.includes(config.witness.id),
     isDisarmed: quorum.disarmedUntil !== null,
+    isConfigCommitted: stored.digest === quorum.committed?.digest,
   };
 }
 

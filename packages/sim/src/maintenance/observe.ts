@@ -47,7 +47,15 @@ export function observeHosts(
       masterWithout: votesLeft >= config.quorumVotes ? next : null,
     };
   });
-  return { wallMs, master: master.id, boots, hosts, lacksWitness, isDisarmed: quorum.disarmedUntil !== null };
+  return {
+    wallMs,
+    master: master.id,
+    boots,
+    hosts,
+    lacksWitness,
+    isDisarmed: quorum.disarmedUntil !== null,
+    isConfigCommitted: master.disk.revision.ref.digest === quorum.committed?.digest,
+  };
 }
 
 /** A text says why the VMs are not known. */
