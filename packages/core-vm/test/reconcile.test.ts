@@ -80,6 +80,14 @@ describe("reconciling", () => {
     expect([...looked].sort()).toEqual(["vm0", "vm7"]);
   });
 
+  it("does not overwrite an entry that this version cannot read", () => {
+    const { loop, cache, commit } = masterWith(2);
+    const upkeep = new Upkeep(loop, cache);
+    const due = () => upkeep.begin()?.entries ?? [];
+    commit(due().flatMap((entry) => (entry.record.vm === "vm0" ? { ...entry, serial: -1 } : [])));
+    expect(due().map(({ record }) => record.vm)).toEqual(["vm1"]);
+  });
+
   it("limits a commit by its size, and leaves out a new entry whose text is missing", () => {
     const { loop, cache } = masterWith(100);
     const filled = (xml: string | null | undefined) => {

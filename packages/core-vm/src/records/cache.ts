@@ -79,6 +79,8 @@ export class RecordsCache {
   readonly #loop: Pick<VmsLoop, "cluster" | "toMaster">;
   #entries: RecordsBasis = new Map();
   #replications: ReadonlyMap<string, Replication> = new Map();
+  /** The keys whose newest value this version cannot read. */
+  #unreadable: ReadonlyMap<string, true> = new Map();
   #ref: RecordsRef | null = null;
   /** True if the local config-distributor is known to have records, even if no master has sent them to this process. */
   #isStoredHere = false;
@@ -128,6 +130,11 @@ export class RecordsCache {
   #isOld(node: NodeId): boolean {
     const report = this.#loop.cluster.reports[node];
     return report !== undefined && report.features?.includes("cluster-records") !== true;
+  }
+
+  /** If so, `desired` has an older entry of the VM or none. */
+  isUnreadable(vm: VmId): boolean {
+    return this.#unreadable.has(VM_PREFIX + vm);
   }
 
   /** Whether the text of this definition is stored with the VM's entry. */
@@ -189,6 +196,9 @@ export class RecordsCache {
     const versions = changed.map(({ value: _value, ...entry }) => [entry.key, entry] as const);
     this.#entries = updated(isComplete ? new Map() : this.#entries, versions);
     this.#replications = updated(isComplete ? new Map() : this.#replications, replications);
+    const failed = new Set(unreadable.map(({ key }) => key));
+    const marks = changed.map(({ key }) => [key, failed.has(key) || null] as const);
+    this.#unreadable = updated(isComplete ? new Map() : this.#unreadable, marks);
     const before = this.desired;
     const isNews = ({ record, serial }: DesiredVm) => serial > (desiredOf(before, record.vm)?.serial ?? 0);
     const news = wasFollowing ? vms.filter(isNews) : [];

@@ -8,7 +8,7 @@ import type { DesiredWrite, RecordsBasis, RecordsCache } from "./cache.ts";
 import { ChangedVms } from "./changed-vms.ts";
 
 type Loop = Pick<VmsLoop, "host" | "cluster" | "inventory">;
-type Records = Pick<RecordsCache, "isInUse" | "basis" | "desired">;
+type Records = Pick<RecordsCache, "isInUse" | "basis" | "desired" | "isUnreadable">;
 
 /**
  * A commit is full at this many characters, which are some 400 entries without texts. Every host parses them in one go,
@@ -41,6 +41,8 @@ export class Upkeep {
     };
     const entries: DesiredVm[] = [];
     for (const vm of this.#open) {
+      // It may hold a command, which an entry that follows from its predecessor would undo.
+      if (this.#records.isUnreadable(vm)) continue;
       const [stored, before] = [this.#savedRecord(vm), desiredOf(desired, vm)];
       const next = stored === undefined ? null : followingRecord(stored, before, mayRun);
       if (next !== null) entries.push(next);
