@@ -12,7 +12,7 @@ import {
   type VmId,
   type VmRecord,
 } from "@quorate/contracts";
-import { FIRST_PLACEMENT, isGated, isGivenUp, startedFrom } from "./placement.ts";
+import { FIRST_PLACEMENT, isGated, isGivenUp, samePlacement, startedFrom } from "./placement.ts";
 import type { DesiredVms, StoredRecord } from "./cluster/cluster-vms.ts";
 
 /** The fields of a record that commands set. An undefined value resets a policy. */
@@ -77,6 +77,9 @@ export function withDesired(stored: StoredRecord | undefined, desired: DesiredVm
   const { node, record } = stored;
   if (!lacksCommands(record, desired)) return stored;
   const settings = settingsAfter(record.applied, desired);
+  // The VM was restarted before its release was committed. That instance needs a lease, so it is shut down, not cut off.
+  if (settings.handedBack?.process != null && !samePlacement(record.placement, desired.record.placement))
+    settings.handedBack = { process: null };
   const isNewVm = isOfPredecessor(record, desired);
   const snapshot = record.snapshot ?? null;
   // The guest has written to a snapshot that the new definition lacks. Only its host can merge the two.

@@ -109,6 +109,13 @@ describe("a record", () => {
     expect(stop && withDesired(unheard, stop).record.wanted).toBe("stopped");
   });
 
+  it("releases no process of a VM that was restarted before the release was committed", () => {
+    const desired = command({ wanted: "undefined", handedBack: { process: "old" } });
+    const restarted = at(3, { placement: { term: 9, number: 1 } });
+    const processOf = (stored: typeof restarted) => withDesired(stored, desired).record.handedBack?.process;
+    expect([at(2), restarted].map(processOf)).toEqual(["old", null]);
+  });
+
   it("keeps a snapshot that a new definition lacks, and takes the new policies", () => {
     const desired = command({ definition: "new", storage: "shared", snapshot: null, prio: 3 });
     const onSnapshot = at(2, { revision: 2, definition: "top", storage: "local", snapshot: "/top.qcow2" });

@@ -88,6 +88,8 @@ describe("the whole cluster under faults", () => {
       780_308,
       "a master that has missed the first records waits for a member that does not know the term yet",
     ],
+    [1_001_182, "a rolling reboot ends its drain although the master has lost its configuration"],
+    [1_001_312, "a VM that is restarted before its release is committed is not left cut off"],
   ])("default seed %i: %s", (seed) => mustHold({ seed }));
 
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {

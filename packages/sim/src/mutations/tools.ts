@@ -1,4 +1,4 @@
-import { edit, guards, seedsOf } from "./mutation.ts";
+import { defaultSeed, edit, guards, seedsOf } from "./mutation.ts";
 
 const INSTANCES = "packages/core-vm/src/agent/instances.ts";
 const PLACEMENT = "packages/core-vm/src/placement.ts";
@@ -162,6 +162,18 @@ export const TOOL_GUARDS = guards({
     edits: edit(STEP, "(host && undrain(run, host)) ?? ", ""),
     breaks: "liveness",
     attempts: INTERRUPTED,
+  },
+  "drain-ends-by-the-committed-configuration": {
+    rule: "A rolling reboot takes its drain for ended only if the committed configuration says so.",
+    edits: edit(STEP, "!view.isConfigCommitted", "false"),
+    breaks: "liveness",
+    attempts: [defaultSeed(1_001_182)],
+  },
+  "release-is-for-one-placement": {
+    rule: "A release hands back a process only under the placement that the VM had when it was ordered.",
+    edits: edit("packages/core-vm/src/desired.ts", "settings.handedBack?.process != null", "false"),
+    breaks: "liveness",
+    attempts: [defaultSeed(1_001_312)],
   },
   "shutdown-waits-for-the-vms": {
     rule: "In a shutdown a host goes off only after its VMs, unless their time is over.",
