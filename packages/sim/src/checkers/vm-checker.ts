@@ -196,12 +196,15 @@ export class VmChecker {
   /** A stop by a tool is only in its host's record until it is confirmed. */
   private desiredRecord(hosts: readonly Host[], vm: string): VmRecord | undefined {
     const committed = this.world.commandChecker?.recordOf(vm);
-    if (committed?.wanted !== "running" || this.canConfirm(hosts)) return committed;
+    if (committed !== undefined && (committed.wanted !== "running" || this.canConfirm(hosts)))
+      return committed;
     const stored = hosts.flatMap(({ id, disk }) =>
       disk.vmInventory.records.flatMap((record) => (record.vm === vm ? { node: id, record } : [])),
     );
     const newest = newestRecordOf(stored)?.record;
-    return newest?.wanted === "stopped" && newest.applied === committed.applied ? newest : committed;
+    // Until every host has answered once there are no records, and only the VM's host stores a tool's stop.
+    const isCurrent = committed === undefined || newest?.applied === committed.applied;
+    return newest?.wanted === "stopped" && isCurrent ? newest : committed;
   }
 
   /** A confirmation is not worth a barrier, so it waits for as long as a quorum needs the witness. */

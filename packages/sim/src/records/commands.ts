@@ -167,7 +167,7 @@ function settingsFor(
         { node, record },
         { node: host.id, peers, replications: new Map(), isFirmwareUnsaved: false },
       );
-      return { hold: { id: uuidOf(host.world.nowUs), node: host.id } };
+      return { hold: { id: uuidOf(Math.floor(host.world.nowUs)), node: host.id } };
     case "end-hold":
       return endsHold(record, null) ? { hold: undefined } : null;
     case "release":
