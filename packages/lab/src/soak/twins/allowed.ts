@@ -11,7 +11,8 @@ export const ALLOWED = {
   },
   undone: {
     action: "`undefine`, `domrename`, `autostart`",
-    result: "Undone and notified. Use `quorate vm forget`, [`release`](vm-release.md) or `rename`.",
+    result:
+      "Undone and notified. An `undefine` also discards the changes of the last second or two. Use `quorate vm forget`, [`release`](vm-release.md) or `rename`.",
     commands: ["undefine", "domrename", "autostart"],
   },
   added: {

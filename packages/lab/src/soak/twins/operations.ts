@@ -174,7 +174,8 @@ const DEFINITION = {
   edit: operation(4, always, (now) => edited(now, "edit $vm")),
   undefine: operation(4, always, [
     {
-      script: "virsh dumpxml $vm --inactive > $dir/domain.xml; virsh undefine $vm",
+      // It deletes the previous step's change too, unless Quorate has stored that.
+      script: "sleep 3; virsh dumpxml $vm --inactive > $dir/domain.xml; virsh undefine $vm",
       undo: "virsh define $dir/domain.xml",
     },
   ]),
