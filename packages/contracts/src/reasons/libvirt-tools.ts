@@ -75,7 +75,8 @@ export const LIBVIRT_TOOL_DECISIONS = {
   VM_SNAPSHOT_METADATA_REMOVED: {
     weight: "detail",
     rule: "Quorate removes libvirt's metadata of a managed VM's snapshots and checkpoints only after a quorum has stored their list, and never their data.",
-    otherwise: "libvirt would have refused the live migration, or listed what was deleted on another host.",
+    otherwise:
+      "The live migration would have been refused, or libvirt would have listed what was deleted on another host.",
   },
   VM_SNAPSHOTS_STORED: {
     weight: "notable",

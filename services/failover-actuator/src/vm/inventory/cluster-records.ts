@@ -125,6 +125,10 @@ export class ClusterRecords {
     }
   }
 
+  isUnreadable(vm: VmId): boolean {
+    return this.#cache.isUnreadable(vm);
+  }
+
   hasDefinition(vm: VmId, digest: string): boolean {
     return this.#cache.hasDefinition(vm, digest);
   }

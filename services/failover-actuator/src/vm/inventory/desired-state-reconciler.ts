@@ -20,7 +20,10 @@ const RETRY_MS = 2000;
 
 interface Deps {
   readonly vmLoop: Pick<VmsLoop, "host" | "cluster" | "inventory" | "toHost">;
-  readonly records: Pick<ClusterRecords, "isInUse" | "basis" | "desired" | "hasDefinition" | "commit">;
+  readonly records: Pick<
+    ClusterRecords,
+    "isInUse" | "basis" | "desired" | "hasDefinition" | "isUnreadable" | "commit"
+  >;
   readonly definitions: Definitions;
   readonly ruleset: Pick<GateRuleset, "addVm">;
   readonly hypervisor: Pick<Hypervisor, "setAutostart" | "isAbsent" | "renamePersistent">;
@@ -146,7 +149,10 @@ export async function missingText(
   {
     records,
     definitions,
-  }: { records: Pick<ClusterRecords, "hasDefinition">; definitions: Pick<Definitions, "text"> },
+  }: {
+    records: Pick<ClusterRecords, "hasDefinition">;
+    definitions: Pick<Definitions, "text">;
+  },
   { record: { vm, definition, wanted }, node }: DesiredVm,
 ): Promise<string | null | undefined> {
   if (wanted === "undefined" || records.hasDefinition(vm, definition)) return null;
