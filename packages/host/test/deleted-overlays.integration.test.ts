@@ -52,3 +52,21 @@ it.each([
     expect((await presence.keepExistingSnapshots(BASE, OVERLAID)) === null).toBe(outcome === "stored");
   },
 );
+
+it.each([
+  { live: "<domain><name>a</name><devices/></domain>", isKept: false },
+  { live: OVERLAID, isKept: true },
+])(
+  "lets a running VM's revert drop only an overlay that it does not use: case %#",
+  async ({ live, isKept }) => {
+    const xml = `<domainsnapshot><domain/>${BASE.replaceAll("domain>", "inactiveDomain>")}</domainsnapshot>`;
+    const entries = [{ kind: "snapshot" as const, name: "first", xml }];
+    const catalog = () => Promise.resolve({ entries, current: "first" });
+    const presence = new DiskPresence({ nowUs: () => 0 });
+    await editToStore(
+      { vm: "a", before: OVERLAID, after: BASE, live, overlays: new Map(), catalog },
+      presence,
+    );
+    expect((await presence.keepExistingSnapshots(BASE, OVERLAID)) !== null).toBe(isKept);
+  },
+);

@@ -32,3 +32,10 @@ export function appendCopy(parent: Element, element: Element): Element {
   parent.appendChild(copy);
   return copy;
 }
+
+export function renamedElement(document: Document, element: Element, tag: string): Element {
+  const copy = document.createElement(tag);
+  for (const { name, value } of element.attributes) copy.setAttribute(name, value);
+  for (const node of element.childNodes) copy.appendChild(document.importNode(node, true));
+  return copy;
+}

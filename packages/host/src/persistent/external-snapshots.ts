@@ -1,10 +1,10 @@
 /** What libvirt's external snapshots do to the images of a definition (ADR 93). */
 import type { SnapshotCatalog } from "@quorate/contracts";
-import type { Element } from "@xmldom/xmldom";
+import type { Document, Element } from "@xmldom/xmldom";
 import { child, children, keyOfLayer, layersOf, pathOf, targetOf } from "../definition/disk-layers.ts";
 import { domainText, parseDomain } from "../definition/parse-domain.ts";
 import { disksOf, followDisks } from "../definition/running-disks.ts";
-import { attribute, parseLibvirtXml } from "../definition/xml-elements.ts";
+import { attribute, parseLibvirtXml, renamedElement } from "../definition/xml-elements.ts";
 import { restoreDisks } from "../storage/kinds.ts";
 import type { BackingImages } from "../storage/storage-kind.ts";
 import { SOURCE, topOf } from "./persistent-definition.ts";
@@ -44,9 +44,10 @@ export function isInternalRevert(
   if (entry === undefined) return false;
   const snapshot = parseLibvirtXml(entry.xml);
   const disks = children(snapshot, "disks").flatMap((list) => children(list, "disk"));
-  const domain = child(snapshot, "domain");
+  // This is the definition that a revert makes persistent. It may have disks that the running VM lacked.
+  const domain = child(snapshot, "inactiveDomain") ?? child(snapshot, "domain");
   if (domain === null || disks.some((disk) => attribute(disk, "snapshot") === "external")) return false;
-  const taken = ownDisksOf(domainText(domain));
+  const taken = ownDisksOf(domainText(renamedElement(snapshot.ownerDocument as Document, domain, "domain")));
   return replacedDisks(xml, before).every(
     ([disk, old]) => topOf(taken.get(targetOf(disk)) ?? old) === topOf(disk),
   );

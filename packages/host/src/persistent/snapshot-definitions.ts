@@ -3,7 +3,7 @@ import type { Document, Element } from "@xmldom/xmldom";
 import { children, layersOf, pathOf } from "../definition/disk-layers.ts";
 import { domainText, parseDomain } from "../definition/parse-domain.ts";
 import { disksOf } from "../definition/running-disks.ts";
-import { parseLibvirtXml, textAt } from "../definition/xml-elements.ts";
+import { parseLibvirtXml, renamedElement, textAt } from "../definition/xml-elements.ts";
 import { restoreBootFiles } from "../hypervisor/boot-files.ts";
 import { withBackingImages } from "../storage/backing-images.ts";
 import { restoreDisks, withMarksOf } from "../storage/kinds.ts";
@@ -73,11 +73,4 @@ async function withDefinitions(xml: string, rewrite: (domain: Element) => Promis
     isChanged = true;
   }
   return isChanged ? domainText(snapshot) : xml;
-}
-
-function renamedElement(document: Document, element: Element, tag: string): Element {
-  const copy = document.createElement(tag);
-  for (const { name, value } of element.attributes) copy.setAttribute(name, value);
-  for (const node of element.childNodes) copy.appendChild(document.importNode(node, true));
-  return copy;
 }
