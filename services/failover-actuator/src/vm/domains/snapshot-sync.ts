@@ -67,18 +67,21 @@ export class SnapshotSync {
     const wanted = new Set(entries.map(keyOf));
     const known = new Map(local.entries.map((entry) => [keyOf(entry), entry.xml]));
     const surplus = local.entries.filter((entry) => !wanted.has(keyOf(entry)));
-    await this.#forget(domain, surplus, "the cluster's list no longer has them");
-    const written = new Set<string>();
+    const outdated: CatalogEntry[] = [];
+    // Making a snapshot current once more would erase its overlays, and the next revert would delete its child's images instead.
+    const becomesCurrent = ({ kind, name }: CatalogEntry) =>
+      kind === "snapshot" && name === current && local.current !== current;
     for (const stored of entries) {
       const entry = await this.#prepared(stored, definition);
-      const isCurrent = entry.kind === "snapshot" && entry.name === current;
-      if (known.get(keyOf(entry)) === entry.xml && (!isCurrent || local.current === current)) continue;
-      // Making it current once more would erase its overlays, and the next revert would delete its child's images instead.
-      await persistent.redefine(domain.uuid, entry, isCurrent && local.current !== current);
-      written.add(keyOf(entry));
+      if (known.get(keyOf(entry)) !== entry.xml || becomesCurrent(entry)) outdated.push(entry);
     }
-    if (written.size + surplus.length === 0)
+    if (outdated.length + surplus.length === 0)
       return isRunning ? await this.#dropBrokenCheckpoints(domain, local) : undefined;
+    // A revert since the first read has given its snapshot new overlays. That change causes another pass.
+    if (!isSameJson(await persistent.catalog(domain.uuid), local)) return;
+    await this.#forget(domain, surplus, "the cluster's list no longer has them");
+    for (const entry of outdated) await persistent.redefine(domain.uuid, entry, becomesCurrent(entry));
+    const written = new Set(outdated.map(keyOf));
     // The next pass stores how libvirt prints these. Until then the baseline only has to show that they were here.
     const untouched = local.entries.filter((entry) => wanted.has(keyOf(entry)) && !written.has(keyOf(entry)));
     const now = [...untouched, ...entries.filter((entry) => written.has(keyOf(entry)))];
