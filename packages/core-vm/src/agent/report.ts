@@ -181,7 +181,8 @@ function isRetainedAndPaused(context: VmContext, facts: VmFacts): boolean {
   if (order === undefined || order.kind === "destroy" || order.kind === "incoming") return false;
   if (!samePlacement(facts.instance?.placement, order.placement)) return false;
   if (isPauseBlocked(context, facts)) return true;
-  return facts.instance?.state === "paused" && facts.storage === "clean" && !hasStep(context.state, facts);
+  const isPaused = facts.instance?.state === "paused" || facts.instance?.state === "incoming-complete";
+  return isPaused && facts.storage === "clean" && !hasStep(context.state, facts);
 }
 
 /**

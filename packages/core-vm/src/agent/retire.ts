@@ -23,7 +23,7 @@ export function resetStorage(context: VmContext, facts: VmFacts): void {
  * But a step may be waiting for an answer that never comes, and only a reset ends that wait.
  */
 function mayKeepIdle(state: VmHostState, facts: VmFacts): boolean {
-  const isAtRest = facts.instance?.state === "running" || facts.instance?.state === "paused";
+  const isAtRest = ["running", "paused", "incoming-complete"].includes(facts.instance?.state ?? "");
   return isAtRest && !hasStep(state, facts) && !hasFailed(state, instanceKey(facts.vm), "pause-copy");
 }
 

@@ -45,6 +45,9 @@ export function suspendUnconfirmed(context: VmContext, facts: VmFacts): void {
   const { instance, record } = facts;
   if (instance === null || facts.confirmed !== null || !state.gatesSeen) return;
   if (leaseVerdict(state, nowUs) === "pending" || !isGateClosed(facts, nowUs)) return;
+  // It gets its record only under a lease, and the host gets no lease before this reset.
+  if (instance.state === "incoming-complete" && facts.storage === "dirty")
+    return resetStorage(context, facts);
   if (record === null || !samePlacement(instance.placement, record.placement)) return;
   if (isJustTaken(context, facts)) return;
   if (instance.state === "migrating") cancelMigration(context, facts);
