@@ -205,9 +205,7 @@ function inspect(
   answer: Answer,
 ): void {
   const { host, incarnation } = actuator;
-  const poll = () => {
-    if (actuator.incarnation !== incarnation) return;
-    if (kernel.hooked.size > 0 || (isFirst && kernel.pending > 0)) return host.world.after(POLL_US, poll);
+  const list = () => {
     const listed = [...kernel.instances].filter(([vm]) => !hasReleasedEnded(host, vm));
     const ended = [...kernel.ends].filter(([vm]) => vms.includes(vm) && !kernel.instances.has(vm));
     const ends = Object.fromEntries(ended.map(([vm, { how }]) => [vm, how]));
@@ -218,12 +216,15 @@ function inspect(
         ? { held: true as const }
         : {}),
     }));
-    actuator.sendCommand(
-      incarnation,
-      "inspect-copies",
-      () => ({ kind: "copies-seen" as const, copies: instances, ends }),
-      answer,
-    );
+    return { kind: "copies-seen" as const, copies: instances, ends };
+  };
+  const poll = () => {
+    if (actuator.incarnation !== incarnation) return;
+    if (kernel.hooked.size > 0 || (isFirst && kernel.pending > 0)) return host.world.after(POLL_US, poll);
+    let seen = list();
+    // No real listing is so quick that it misses what happens in the microsecond in which it is ordered.
+    host.world.after(0, () => void (seen = list()));
+    actuator.sendCommand(incarnation, "inspect-copies", () => seen, answer);
   };
   actuator.performIfAlive(incarnation, "inspect-copies-wait", poll);
 }
