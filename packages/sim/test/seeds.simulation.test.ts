@@ -90,6 +90,8 @@ describe("the whole cluster under faults", () => {
     ],
     [1_001_182, "a rolling reboot ends its drain although the master has lost its configuration"],
     [1_001_312, "a VM that is restarted before its release is committed is not left cut off"],
+    [1_100_474, "a host that drops out as a live migration to it completes is readmitted"],
+    [1_100_634, "a start during the VM's shutdown holds although the failover-actuator crashes"],
   ])("default seed %i: %s", (seed) => mustHold({ seed }));
 
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {

@@ -164,6 +164,11 @@ export const VmRecordSchema = z.object({
    */
   suspended: z.boolean().optional(),
   /**
+   * The instance of this placement was shutting down when a start was ordered. A later incarnation must not take its end for
+   * the guest's own decision.
+   */
+  restartsAfter: PlacementNameSchema.optional(),
+  /**
    * The host's node is stopped briefly while the VM keeps running, so other hosts wait a while before they relocate it.
    */
   returns: z.boolean().optional(),

@@ -209,7 +209,13 @@ function planRun(
 function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): VmRecord {
   const own = facts.record;
   const newest = own !== null && compareRecords(own, ordered) > 0 ? own : ordered;
-  const { returns: _elsewhere, unprotected: _ofThatRun, firstNode: _used, ...record } = newest;
+  const {
+    returns: _elsewhere,
+    unprotected: _ofThatRun,
+    firstNode: _used,
+    restartsAfter: _ended,
+    ...record
+  } = newest;
   // An instance that already exists, for example after a live migration, runs with the definition that its source
   // started.
   const fresh = startedFrom(record);

@@ -21,7 +21,7 @@ import { noteLapses, planGates } from "./gates.ts";
 import type { GuestEvent } from "./guest-facts.ts";
 import { planHealth, takeGuestEvent } from "./guest-health.ts";
 import { cleanUnderTerm, planReport } from "./report.ts";
-import type { GateOpening, InstanceEnd, VmOutcome } from "./operations.ts";
+import { type GateOpening, type InstanceEnd, instanceKey, type VmOutcome } from "./operations.ts";
 import {
   cloneHostState,
   ENDLESS_US,
@@ -327,6 +327,8 @@ function define(context: VmContext, { record: requested, after = null, running }
     return;
   }
   facts.record = { ...record, ...requested, revision: record.revision + 1 };
+  const isShuttingDown = state.operations[instanceKey(record.vm)]?.step.kind === "shutdown-copy";
+  if (isShuttingDown && requested.wanted === "running") facts.record.restartsAfter = record.placement;
 }
 
 /** Records what an operator's command changed. Nothing is recorded if the command was not applied. */

@@ -175,6 +175,21 @@ export const TOOL_GUARDS = guards({
     breaks: "liveness",
     attempts: [defaultSeed(1_001_312)],
   },
+  "start-outlasts-a-shutdown": {
+    rule: "A shutdown that Quorate has asked for does not undo a later start, even after a crash.",
+    edits: edit("packages/core-vm/src/agent/step.ts", "if (isShuttingDown &&", "if (false &&"),
+    attempts: [defaultSeed(1_100_634)],
+  },
+  "arrived-instance-allows-readmission": {
+    rule: "The paused target of a complete live migration does not keep its host out of the view.",
+    edits: edit(
+      "packages/core-vm/src/agent/report.ts",
+      "return isPaused &&",
+      'return facts.instance?.state === "paused" &&',
+    ),
+    breaks: "liveness",
+    attempts: [defaultSeed(1_100_474)],
+  },
   "shutdown-waits-for-the-vms": {
     rule: "In a shutdown a host goes off only after its VMs, unless their time is over.",
     edits: edit("packages/core-maintenance/src/shutdown.ts", "(areVmsOff && ", "("),
