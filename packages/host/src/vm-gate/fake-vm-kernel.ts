@@ -8,7 +8,8 @@ import {
 } from "../definition/vm-number.ts";
 import { isWithin } from "../tools/subnets.ts";
 import type { LeasedUsers } from "./lease-ruleset.ts";
-import type { GatedStorage, ResetOptions, UserPeer } from "./vm-sockets.ts";
+import type { GatedStorage, UserPeer } from "./vm-sockets.ts";
+import type { ResetOptions } from "./vm-gate.ts";
 import { storageKeys } from "./vm-ruleset.ts";
 
 /** A connection of a fake host. */

@@ -14,10 +14,10 @@ import {
   NOTHING_GATED,
   type SelectedOpening,
 } from "./vm-filter.ts";
-import type { GatedVm, VmGate, VmGateInspection, VmOpening } from "./vm-gate.ts";
+import type { GatedVm, ResetOptions, VmGate, VmGateInspection, VmOpening } from "./vm-gate.ts";
 import type { AddedTaps } from "./tap-groups.ts";
 import { checkVms } from "./vm-ruleset.ts";
-import type { ResetOptions, VmSockets } from "./vm-sockets.ts";
+import type { VmSockets } from "./vm-sockets.ts";
 
 /** The VM gate. It applies the permit rule to the VMs' taps and users, and manages their storage connections. */
 export class LeaseVmGate implements VmGate {

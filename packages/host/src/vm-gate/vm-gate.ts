@@ -2,7 +2,11 @@ import type { QuorateError } from "@quorate/contracts";
 import type { GateRenewal, GateClosing, GateStats } from "../gate/gate.ts";
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import type { AddedTaps } from "./tap-groups.ts";
-import type { ResetOptions } from "./vm-sockets.ts";
+
+export interface ResetOptions {
+  /** Spares the connections that the process still has open and that have no queued bytes. */
+  readonly keepsIdle?: boolean;
+}
 
 /** A VM behind the gate. */
 export interface GatedVm {

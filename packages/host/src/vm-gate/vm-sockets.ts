@@ -7,6 +7,7 @@ import { isVmUser } from "../definition/vm-number.ts";
 import { runToolOrThrow } from "../tools/run-tool.ts";
 import { isWithin } from "../tools/subnets.ts";
 import type { GatedResources } from "./vm-filter.ts";
+import type { ResetOptions } from "./vm-gate.ts";
 import { listUnmanagedVms, usersWith } from "./unmanaged-vms.ts";
 
 export type GatedStorage = Pick<GatedResources, "storage" | "networks">;
@@ -14,11 +15,6 @@ export type GatedStorage = Pick<GatedResources, "storage" | "networks">;
 /** The remote end of a connection, and the user that owns the local socket. */
 export interface UserPeer extends StorageEndpoint {
   readonly user: number;
-}
-
-export interface ResetOptions {
-  /** Spares the connections that the process still has open and that have no queued bytes. */
-  readonly keepsIdle?: boolean;
 }
 
 /** Lists and destroys this host's TCP connections. */

@@ -265,7 +265,9 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
 
   it("tell a pause that is stuck from one that is complete", async () => {
     const { hypervisor } = world;
-    await hypervisor.start("a", prepared("a", 1), { paused: true });
+    await shell("mkdir -m 777 /run/stuck; truncate -s 1M /run/stuck/disk; chmod 666 /run/stuck/disk");
+    const disk = "<disk type='file'><source file='/run/stuck/disk'/><target dev='vda'/></disk>";
+    await hypervisor.start("a", prepared("a", 1, disk), { paused: true });
     expect(await hypervisor.isPauseStuck("a")).toBe(false);
     await shell("kill -STOP $(cat /run/libvirt/qemu/a.pid)");
     const isStuck = await hypervisor.isPauseStuck("a");
