@@ -21,7 +21,8 @@ export function withWorkload(base: Generator): Generator {
       const faults = schedule.actions.filter(({ kind }) => kind !== "expect");
       // The unprotected VM of a removed node would correctly wait for an operator who confirms that the node is off.
       const mayRelease = !faults.some(({ kind }) => kind === "remove-node");
-      const own = maintenance(input);
+      // A witness may be set back only while a host that has heard it since keeps running (protocol.md, hole 7).
+      const own = faults.some(({ kind }) => kind === "set-back") ? [] : maintenance(input);
       const everyUs = tokenUs * random.pick([1, 2, 4]);
       for (let fromUs = SETTLE_TOKENS * tokenUs; fromUs < faultUs; fromUs += random.between(1, 2 * everyUs)) {
         let atUs = fromUs;

@@ -15,6 +15,9 @@ import { configOf, withNode } from "../world/config.ts";
 import { type ClusterState, commitRuns } from "./cluster-state.ts";
 import { type AskHost, observeHosts, observeVms } from "./observe.ts";
 
+/** As in packages/maintenance. */
+const COMMIT_LIMIT_US = 6_500_000;
+
 type SupervisorDeps = {
   readonly ask: AskHost;
   reboot(run: string): void;
@@ -30,6 +33,8 @@ export class Supervisor {
   private driver: DriverState | null = null;
   private shutdown: { run: ShutdownRun; times: ShutdownTimes; unread: number[] } | null = null;
   private isStopping = false;
+  /** The real driver waits for the answer to a change of the configuration, until then at most. */
+  private proposesUntilUs = 0;
 
   constructor(host: Node, deps: SupervisorDeps) {
     this.host = host;
@@ -101,6 +106,7 @@ export class Supervisor {
 
   private drive(cluster: ClusterState, run: RebootRun): void {
     const { host } = this;
+    if (host.nowUs() < this.proposesUntilUs) return;
     const input = {
       run,
       view: observeHosts(cluster, this.deps.ask),
@@ -127,7 +133,10 @@ export class Supervisor {
         const maintenanceUntil = effect.untilMs === null ? undefined : new Date(effect.untilMs).toISOString();
         const text = withNode(before, node.id, { ...node, maintenanceUntil });
         const reason = { code: "ROLLING_REBOOT", message: `The drain of node ${node.id} changes.` } as const;
-        return host.distributor.propose({ base: ref, text, reason, forwarded: false }, () => {});
+        this.proposesUntilUs = host.nowUs() + COMMIT_LIMIT_US;
+        return host.distributor.propose({ base: ref, text, reason, forwarded: false }, () => {
+          this.proposesUntilUs = 0;
+        });
       }
       case "hand-over":
         return host.evaluator.order({ kind: "move", target: effect.to }, () => {});
