@@ -17,7 +17,7 @@ const IDLE = `<domain type='qemu'><name>idle</name><memory unit='MiB'>16</memory
 <features><acpi/></features><devices><disk type='file'><driver type='qcow2'/><source file='/var/lib/a.qcow2'/>
 <target dev='vda'/></disk></devices></domain>`;
 const SPARE = `<domain type='qemu'><name>spare</name><memory unit='MiB'>16</memory><os><type>hvm</type></os>
-<devices><disk type='file' device='cdrom'><target dev='hdc' bus='ide'/></disk></devices></domain>`;
+<features><acpi/></features><devices><disk type='file' device='cdrom'><target dev='hdc' bus='ide'/></disk></devices></domain>`;
 
 let product: ProductLab;
 let notifications: Notifications;
