@@ -26,6 +26,7 @@ const POLICIES: ReadonlySet<string> = new Set([
   "relocateAfterMs",
   "hold",
   "onlyByTool",
+  "mayHaveBooted",
   "handedBack",
 ]);
 
@@ -179,6 +180,7 @@ function lasting(record: VmRecord) {
     suspended: _s,
     returns: _t,
     applied: _a,
+    mayHaveBooted: _b,
     started,
     ...rest
   } = record;

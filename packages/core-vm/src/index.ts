@@ -159,5 +159,11 @@ export { bytesOf, joined, unitsOf } from "./verification/spans.ts";
 export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./planner/planner.ts";
 export type { HugepagePools } from "./master/state.ts";
 export { planImageCommand } from "./domains/image-answers.ts";
-export { deciderOfStart, notPlacedText, obstacleText, planToolStart } from "./domains/start-answers.ts";
+export {
+  deciderOfStart,
+  notPlacedText,
+  obstacleText,
+  planToolStart,
+  staleSaveText,
+} from "./domains/start-answers.ts";
 export { objectionToToolStart, TOOL_START_WAIT_US } from "./agent/tool-starts.ts";

@@ -19,12 +19,9 @@ const storedWith = (change: Partial<VmRecord>) => ({
 const [RUNNING, STOPPED] = [storedWith({}), storedWith({ wanted: "stopped", released: { to: null } })];
 
 describe("the answer to a tool's start", () => {
+  const plain = { end: null, obstacle: null, hasOtherImages: false, hasSavedState: false };
   const plan = (start: Partial<ToolStart>, atUs = nowUs) =>
-    planToolStart(
-      host,
-      { stored: STOPPED, purpose: "unknown", end: null, obstacle: null, hasOtherImages: false, ...start },
-      atUs,
-    );
+    planToolStart(host, { stored: STOPPED, purpose: "unknown", ...plain, ...start }, atUs);
 
   it("is the node's only for a managed VM of this host", () => {
     const all = [STOPPED, { ...STOPPED, node: 99 }, storedWith({ handedBack: { process: null } })];

@@ -96,6 +96,11 @@ export const VmRecordSchema = z.object({
    * removes this field once the record has the new instance's images. Older versions drop it.
    */
   onlyByTool: z.literal(true).optional(),
+  /**
+   * `vm start` was given since an instance last ended. A host may have booted the guest and died before it reported that, so a
+   * managed save counts as stale (ADR 93). Older versions drop it.
+   */
+  mayHaveBooted: z.literal(true).optional(),
   /** A command on that host is to have the disks of the stopped VM, which does not start meanwhile (ADR 79). */
   hold: z.object({ id: z.uuid(), node: NodeIdSchema }).optional(),
   /**

@@ -26,11 +26,22 @@ export function setInstance(context: VmContext, vm: string, state: InstanceState
   markStorageDirty(facts);
 }
 
+/** Whether the VM's instance has started under a placement, and its end has not been noticed. */
+export function hasRun(facts: VmFacts | undefined): boolean {
+  const { state, placement = null } = facts?.instance ?? {};
+  return placement !== null && (state === "running" || state === "paused");
+}
+
 /**
  * Ends an instance that libvirt no longer has. If tools may start the VM, it is not destroyed once more: that would wait
  * for such a start, which in turn waits for this placement's release.
  */
 export function setGone(context: VmContext, facts: VmFacts): void {
+  // A saved state is now that of this instance, which was the last to have the disks.
+  if (facts.record?.mayHaveBooted === true && hasRun(facts)) {
+    const { mayHaveBooted: _over, ...record } = facts.record;
+    facts.record = { ...record, revision: record.revision + 1 };
+  }
   setInstance(context, facts.vm, "ended");
   if (facts.instance !== null && context.state.config.followsTools === true)
     facts.instance = { ...facts.instance, isGone: true };

@@ -1,5 +1,6 @@
 /** Decides how the start guard is answered when a libvirt tool starts a managed VM (ADR 77 and 93). */
-import { quotedForShell, type VmId } from "@quorate/contracts";
+import { quotedForShell, type VmId, type VmRecord } from "@quorate/contracts";
+import { hasRun } from "../agent/observe.ts";
 import type { InstanceEnd } from "../agent/operations.ts";
 import type { VmHostState } from "../agent/state.ts";
 import { objectionToToolStart } from "../agent/tool-starts.ts";
@@ -9,6 +10,8 @@ import { belongsTo } from "./views.ts";
 export interface ToolStart {
   readonly stored: StoredRecord;
   readonly purpose: "boot" | "restore" | "unknown";
+  /** libvirt has a managed save of the domain. */
+  readonly hasSavedState: boolean;
   /** How the instance has ended that still counts as running. */
   readonly end: InstanceEnd | null;
   /** Why the tool's XML cannot take the place of the stored definition. */
@@ -52,6 +55,8 @@ export function planToolStart(host: VmHostState, start: ToolStart, nowUs: number
     (purpose === "unknown" && (isOff || record.onlyByTool === true));
   if (objection !== null)
     return { refusal: `${objection}. ${seeVm(record.vm)}`, onlyByTool, requestsStart: false };
+  const stale = hasRun(host.vms[record.vm]) ? null : staleSaveText(record, start.hasSavedState);
+  if (stale !== null) return { refusal: stale, onlyByTool: true, requestsStart: false };
   // A command also ends the wait after a crash loop.
   const needsCommand = record.wanted === "stopped" || record.released !== null || record.onlyByTool === true;
   return {
@@ -59,6 +64,13 @@ export function planToolStart(host: VmHostState, start: ToolStart, nowUs: number
     onlyByTool,
     requestsStart: onlyByTool ? obstacle === null : needsCommand,
   };
+}
+
+/** Ask again with the record of the order, because this host may not have known of the command before. */
+export function staleSaveText({ vm, mayHaveBooted }: VmRecord, hasSavedState: boolean): string | null {
+  if (mayHaveBooted !== true || !hasSavedState) return null;
+  const why = "its saved state may be older than its disks, because Quorate has been told to start it since";
+  return `${why}. To boot it without that state: quorate vm start ${quotedForShell(vm)}`;
 }
 
 type Refused = Pick<ToolStart, "purpose"> & Pick<StartPlan, "onlyByTool"> & { readonly vm: VmId };

@@ -20,7 +20,7 @@ function isReserved(start: Partial<ToolStart>): boolean {
   const { state, nowUs } = following();
   const stored = { node: state.config.node, record: recordAt(OURS) };
   const revert = { purpose: "unknown", end: "reverted", obstacle: null, hasOtherImages: false } as const;
-  return planToolStart(state, { stored, ...revert, ...start }, nowUs).onlyByTool;
+  return planToolStart(state, { stored, hasSavedState: false, ...revert, ...start }, nowUs).onlyByTool;
 }
 
 function hostsWith(change: { memoryMib?: number }): string {
@@ -40,6 +40,13 @@ function isReservedAfterComparing(toolStart: PlacementName): boolean {
   const seen = { definition, started: started.definition };
   bench.input({ kind: "runs", running: { vm: "a", seen, next, started, toolStart } });
   return bench.state.vms["a"]?.record?.onlyByTool === true;
+}
+
+function refusesRestore(bench: HostBench, hasSavedState: boolean): boolean {
+  const { state, nowUs } = bench;
+  const stored = { node: state.config.node, record: { ...recordAt(OURS), mayHaveBooted: true } } as const;
+  const restore = { purpose: "restore", end: null, obstacle: null, hasOtherImages: false } as const;
+  return planToolStart(state, { stored, hasSavedState, ...restore }, nowUs).refusal !== null;
 }
 
 export const CASES: Record<string, () => boolean> = {
@@ -79,6 +86,19 @@ export const CASES: Record<string, () => boolean> = {
     hostsWith({}) === "2" && hostsWith({ memoryMib: 1 }) === "",
   "only the comparison of the tool's own instance ends the reservation": () =>
     isReservedAfterComparing(EARLIER) && !isReservedAfterComparing(OURS),
+  "a managed save is stale from a command to start the VM until an instance has ended": () => {
+    const bench = following();
+    const facts = bench.state.vms["a"];
+    if (facts?.record == null) throw new Error("the VM does not run");
+    const started = { ...facts.record, mayHaveBooted: true } as const;
+    bench.state = { ...bench.state, vms: { a: { ...facts, record: started } } };
+    const refusesOwnSave = refusesRestore(bench, true);
+    bench.copies = [];
+    bench.input({ kind: "tool-wait", vm: "a", how: "saved" });
+    bench.run(TOKEN_US);
+    const isLifted = bench.state.vms["a"]?.saved?.mayHaveBooted === undefined;
+    return !refusesOwnSave && isLifted && refusesRestore(bench, true) && !refusesRestore(bench, false);
+  },
   "a command to start the VM ends the reservation": () => {
     const desired = afterCommand({ node: 1, record: RESERVED }, undefined, {
       by: null,

@@ -1,11 +1,11 @@
-import { edit, guards, seedsOf } from "./mutation.ts";
+import { defaultSeed, edit, guards, seedsOf } from "./mutation.ts";
 
 const CORE = "packages/core-vm/src";
 const ANSWERS = `${CORE}/domains/start-answers.ts`;
 const STARTS = `${CORE}/agent/tool-starts.ts`;
 const CHANGES = `${CORE}/agent/live-changes.ts`;
 const PLACE = `${CORE}/master/place.ts`;
-const attempts = [seedsOf("tool-start-cases", 7)];
+const attempts = [seedsOf("tool-start-cases", 8)];
 
 /** Guards that reserve a start for the tool that asks for it (ADR 93). */
 export const TOOL_START_GUARDS = guards({
@@ -52,6 +52,16 @@ export const TOOL_START_GUARDS = guards({
   "reserved-until-compared": {
     rule: "The comparison of an earlier instance does not end the reservation.",
     edits: edit(CHANGES, "samePlacement(toolStart, record.placement)", "true"),
+    attempts,
+  },
+  "stale-save-is-refused": {
+    rule: "A managed save is not restored after `vm start`, which may have booted the guest unreported.",
+    edits: edit(ANSWERS, "mayHaveBooted !== true ||", "true ||"),
+    attempts: [defaultSeed(1_310_001)],
+  },
+  "new-save-is-restored": {
+    rule: "The end of an instance lifts that refusal.",
+    edits: edit(`${CORE}/agent/observe.ts`, "facts.record?.mayHaveBooted === true &&", "false &&"),
     attempts,
   },
   "command-ends-the-reservation": {

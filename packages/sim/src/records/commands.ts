@@ -153,7 +153,7 @@ function settingsFor(
   const process = host.vmKernel?.processOf(vm) ?? null;
   switch (command) {
     case "start":
-      return { wanted: "running" };
+      return { wanted: "running", ...(loop.host.config.followsTools === true && { mayHaveBooted: true }) };
     case "start-here":
       return { wanted: "running", firstNode: host.id };
     case "start-by-tool":

@@ -217,7 +217,7 @@ export class VmActor {
     const execute = () =>
       executeVmStep(this.actuator, this.hypervisor, step, isFirstListing, this.actuator.asInput(take));
     if (step.kind !== "start-copy" || this.domains === null) return execute();
-    if (step.record.started?.hold === undefined) return this.toolStarts.whenDecided(step.vm, execute);
+    if (step.record.started?.hold === undefined) return this.toolStarts.whenDecided(step.record, execute);
     this.domains.prepareHold(step.vm, (isReady) => (isReady ? execute() : answer(failed("MACHINE_BUSY"))));
   }
 

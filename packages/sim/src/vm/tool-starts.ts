@@ -1,7 +1,9 @@
+import type { VmRecord } from "@quorate/contracts";
 import {
   deciderOfStart,
   planToolStart,
   runsHandedBack,
+  staleSaveText,
   TOOL_START_WAIT_US,
   type VmsLoop,
 } from "@quorate/core-vm";
@@ -44,7 +46,15 @@ export class ToolStarts {
     if (decider === "released") return this.takeReleased(start);
     const hasRun = ["running", "paused"].includes(loop.host.vms[vm]?.instance?.state ?? "");
     const end = hasRun ? (this.kernel.ends.get(vm)?.how ?? null) : null;
-    const facts = { stored, purpose: start.purpose, end, obstacle: null, hasOtherImages: false };
+    const hasSavedState = host.disk.savedStates.has(vm);
+    const facts = {
+      stored,
+      purpose: start.purpose,
+      hasSavedState,
+      end,
+      obstacle: null,
+      hasOtherImages: false,
+    };
     const { refusal, onlyByTool, requestsStart } = planToolStart(loop.host, facts, host.localUs());
     if (refusal === null || !onlyByTool) loop.toHost({ kind: "tool-start", vm, onlyByTool });
     if (refusal !== null) return this.end(start);
@@ -60,10 +70,13 @@ export class ToolStarts {
   }
 
   /** Continues once a start that waits has been refused, or a quorum has stored what it needs. */
-  whenDecided(vm: string, proceed: () => void): void {
-    if (this.kernel.hooked.get(vm)?.isDecided === false)
-      afterMs(this.process, POLL_MS, () => this.whenDecided(vm, proceed));
-    else proceed();
+  whenDecided(record: VmRecord, proceed: () => void): void {
+    const start = this.kernel.hooked.get(record.vm);
+    if (start?.isDecided === false)
+      return afterMs(this.process, POLL_MS, () => this.whenDecided(record, proceed));
+    const hasSavedState = this.process.host.disk.savedStates.has(record.vm);
+    if (start !== undefined && staleSaveText(record, hasSavedState) !== null) this.end(start);
+    proceed();
   }
 
   private takeReleased(start: HookedStart): void {

@@ -29,6 +29,7 @@ interface Command {
   readonly move: VmRecord["move"] | null;
   readonly relocateAfterMs?: VmRecord["relocateAfterMs"];
   readonly firstNode?: VmRecord["firstNode"];
+  /** Missing unless the start is a libvirt tool's. */
   readonly onlyByTool?: boolean;
   readonly by?: Issuer | undefined;
 }
@@ -39,6 +40,7 @@ interface Command {
  */
 export async function acceptCommand(deps: CommandDeps, vm: VmId, command: Command) {
   const { wanted, prio, move, relocateAfterMs, firstNode, by = null } = command;
+  const mayBoot = wanted === "running" && command.onlyByTool === undefined;
   const settings = {
     ...(wanted === null ? {} : { wanted }),
     ...(prio === null ? {} : { prio }),
@@ -46,6 +48,7 @@ export async function acceptCommand(deps: CommandDeps, vm: VmId, command: Comman
     ...(relocateAfterMs === undefined ? {} : { relocateAfterMs }),
     ...(firstNode === undefined ? {} : { firstNode }),
     ...(command.onlyByTool === true && { onlyByTool: command.onlyByTool }),
+    ...(mayBoot && deps.vmLoop.host.config.followsTools === true && { mayHaveBooted: true as const }),
   };
   if (!(await deps.records.prepare())) {
     const {

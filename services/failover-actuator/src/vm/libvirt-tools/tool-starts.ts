@@ -12,6 +12,7 @@ import {
   notPlacedText,
   obstacleText,
   planToolStart,
+  staleSaveText,
   TOOL_START_WAIT_US,
   type StoredRecord,
   type VmsLoop,
@@ -19,6 +20,7 @@ import {
 import type { Hypervisor, VmDefinition } from "@quorate/host";
 import {
   type DiskPresence,
+  hasSavedState,
   persistentDefinition,
   type PersistentDomains,
   type StartGuard,
@@ -118,16 +120,17 @@ export class ToolStarts {
    * Throws QuorateError.
    */
   async start(
-    { vm, onlyByTool }: VmRecord,
+    record: VmRecord,
     parsed: VmDefinition,
     prepared: string,
     create: () => Promise<void>,
   ): Promise<Starter> {
     const { hypervisor, vmLoop } = this.#deps;
+    const { vm, onlyByTool } = record;
     this.#creating.add(vm);
     try {
       if (this.#waiting.has(vm)) await hypervisor.receive();
-      if (await this.#allow(parsed, prepared)) {
+      if (await this.#allow(record, parsed, prepared)) {
         const starter = await this.#awaitTool(parsed, prepared);
         if (starter === null) this.#deps.refused(vm);
         else if (starter === "tool" || onlyByTool !== true) return starter;
@@ -176,10 +179,12 @@ export class ToolStarts {
     await poll(() => this.#deps.vmLoop.host.vms[vm]?.instance?.state !== "starting", PLACEMENT_WAIT);
   }
 
-  async #allow(parsed: VmDefinition, prepared: string): Promise<boolean> {
+  async #allow(record: VmRecord, parsed: VmDefinition, prepared: string): Promise<boolean> {
     const request = this.#waiting.get(parsed.name);
     if (request === undefined) return false;
     await request.decided;
+    const stale = staleSaveText(record, await hasSavedState(record.vm));
+    if (stale !== null) this.#refuse(request, stale);
     const verdict = await judgeStart(this.#deps, request.xml, parsed, prepared);
     if (verdict.obstacle !== null) this.#refuse(request, obstacleText(request, verdict.obstacle));
     if (verdict.obstacle !== null || this.#waiting.get(request.vm) !== request) return false;
@@ -220,6 +225,7 @@ export class ToolStarts {
     const hasRun = ["running", "paused"].includes(vmLoop.host.vms[vm]?.instance?.state ?? "");
     const end = hasRun && purpose !== "boot" ? await poll(() => hypervisor.endOf(vm), EVENT_WAIT) : null;
     const start = {
+      hasSavedState: await hasSavedState(vm),
       stored: vmLoop.inventory.find(vm) ?? stored,
       purpose,
       end,
