@@ -9,7 +9,7 @@ import { isVmLink } from "../definition/vm-number.ts";
 import { attribute, devicesOf, textAt } from "../definition/xml-elements.ts";
 import { firmwareOf } from "../firmware/firmware-files.ts";
 import { bootFilePaths } from "../hypervisor/boot-files.ts";
-import { restoreDisks } from "../storage/kinds.ts";
+import { restoreDisks, storageOf } from "../storage/kinds.ts";
 import { chainOf, SOURCE, topOf, userLabelOf } from "./persistent-definition.ts";
 
 /**
@@ -20,11 +20,18 @@ export function unpreparedPart(xml: string, prepared: string): string | null {
   const known = new Set(partsOf(prepared).map(({ key }) => key));
   const found = partsOf(xml).find(({ key }) => !known.has(key));
   if (found !== undefined) return found.name;
-  const named = disksOf(parseDomain(prepared, SOURCE));
-  for (const [target, disk] of disksOf(parseDomain(xml, SOURCE)))
-    if (layersOf(disk).length < layersOf(named.get(target) ?? disk).length)
-      return `the backing chain of disk ${target}`;
+  const named = disksOf(parseDomain(restoreDisks(prepared), SOURCE));
+  for (const [target, disk] of disksOf(parseDomain(restoreDisks(xml), SOURCE)))
+    if (lacksLayers(disk, named.get(target) ?? disk)) return `the backing chain of disk ${target}`;
   return null;
+}
+
+/** A saved state omits the backing images that libvirt has found in the headers. It finds plain files there again. */
+function lacksLayers(disk: Element, named: Element): boolean {
+  const omitted = layersOf(named).slice(layersOf(disk).length);
+  if (omitted.length === 0) return false;
+  const arePlain = omitted.every((layer) => layer.type === "file" && storageOf(layer) === null);
+  return !arePlain || !chainOf(named).startsWith(`${chainOf(disk)}\n`);
 }
 
 function partsOf(xml: string): { name: string; key: string }[] {
