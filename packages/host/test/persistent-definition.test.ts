@@ -6,6 +6,7 @@ import {
   plainSnapshot,
   preparedSnapshot,
   unpreparedPart,
+  withImagesOf,
 } from "../src/resources.ts";
 
 const SOURCE = "<source file='/images/a.qcow2'/>";
@@ -18,6 +19,13 @@ const OVERLAID = STORED.replace(
   SOURCE,
   `<source file='/images/top'/><backingStore type='file'>${SOURCE}</backingStore>`,
 );
+
+const NFS = "nfs path='/images' address='10.0.9.1' port='2049' directory='/vms' version='4.2'";
+const marked = (mark: string, xml = STORED) =>
+  xml.replace(
+    "<memory>",
+    `<metadata><q:storage xmlns:q='urn:quorate:storage:1'><q:${mark}/></q:storage></metadata>$&`,
+  );
 
 describe("a definition that a tool starts", () => {
   it("may have more memory and fewer devices", () => {
@@ -34,6 +42,24 @@ describe("a definition that a tool starts", () => {
     ["a device that no lease fences", "</devices>", "<hostdev/>$&"],
   ])("must not differ in %s", (part, from, to) => {
     expect(unpreparedPart(PREPARED.replace(from, to), PREPARED)).toBe(part);
+  });
+
+  it("may leave backing images to the headers, unless they need a preparation", () => {
+    const partOf = (stored: string) =>
+      unpreparedPart(
+        persistentDefinition(stored.replace(/<backingStore.*<\/backingStore>/, "")),
+        persistentDefinition(stored),
+      );
+    expect(partOf(OVERLAID)).toBeNull();
+    expect(partOf(marked(NFS, OVERLAID))).toBe("the backing chain of disk vda");
+  });
+
+  it("may have the network disk that a block copy has replaced, but no other block device", () => {
+    const withSource = (type: string, source: string) =>
+      withImagesOf(STORED.replace("'file' device", `'${type}' device`).replace(SOURCE, source), STORED);
+    const nbd = "<source protocol='nbd' name='a'><host name='10.0.9.1'/></source>";
+    expect(withSource("network", nbd)).toContain('protocol="nbd"');
+    expect(withSource("block", "<source dev='/dev/sdb'/>")).toBeNull();
   });
 });
 
@@ -54,14 +80,8 @@ it("prepares a snapshot from before an adoption and a rename, once", async () =>
 });
 
 describe("what a released VM leaves to libvirt", () => {
-  const marked = (mark: string) =>
-    STORED.replace(
-      "<memory>",
-      `<metadata><q:storage xmlns:q='urn:quorate:storage:1'><q:${mark}/></q:storage></metadata>$&`,
-    );
-
   it("has its own paths and MAC address, and lets libvirt change the owner of an image on NFS", () => {
-    const stored = marked("nfs path='/images' address='10.0.9.1' port='2049' directory='/vms' version='4.2'");
+    const stored = marked(NFS);
     expect(persistentDefinition(stored)).toContain('relabel="no"');
     const plain = plainDefinition(stored);
     expect(plain).not.toMatch(/quorate|seclabel|"qv/);

@@ -10,11 +10,13 @@ import type { BackingImages } from "../storage/storage-kind.ts";
 import { SOURCE, topOf } from "./persistent-definition.ts";
 
 /**
- * Returns the stored definition with the images that libvirt is starting: an older layer in a revert, or an overlay that is
- * not stored yet. Returns null if they are the same, or if no snapshot explains them. Throws QuorateError DEFINITION_BROKEN.
+ * Returns the stored definition with the images that libvirt is starting: an older layer or the source of a block copy in a revert,
+ * or an overlay that is not stored yet. Returns null if they are the same, or if no snapshot explains them. Throws QuorateError DEFINITION_BROKEN.
  */
 export function withImagesOf(starting: string, stored: string): string | null {
-  const isExplained = replacedDisks(starting, stored).every(isSnapshotChange);
+  const isExplained = replacedDisks(starting, stored).every(
+    (pair) => isSnapshotChange(pair) || isUndoneCopy(pair),
+  );
   return isExplained ? followDisks(stored, restoreDisks(starting), stored) : null;
 }
 
@@ -81,6 +83,11 @@ function ownDisksOf(xml: string): Map<string, Element> {
 /** Overlays are files, while the image below them may be on any storage. */
 function isSnapshotChange([disk, old]: [Element, Element]): boolean {
   return (hasFileOnTop(disk) && hasFileOnTop(old)) || depthIn(old, disk) > 0 || depthIn(disk, old) > 0;
+}
+
+/** A network disk needs no preparation, so it is treated like one that is attached. */
+function isUndoneCopy([disk, old]: [Element, Element]): boolean {
+  return attribute(disk, "type") === "network" && ["file", "network"].includes(attribute(old, "type"));
 }
 
 /** Where the chain of `disk` has the top image of `other`, or -1. */

@@ -23,7 +23,7 @@ describe.runIf(process.arch === "x64")("VMs beside and under Quorate behave as u
   });
   afterAll(() => bed?.hosts.stop());
 
-  it("on NBD: in a slow migration, with hot-plugged devices, and in a revert from an overlay", async () => {
+  it("on NBD: in a slow migration, with hot-plugged devices, and in a revert from an overlay or a copy", async () => {
     await expectNoDifference(1, "nbd", [
       { script: SLOW_MIGRATION },
       { script: "virsh attach-interface $vm bridge vmbr0 --model virtio --mac $mac:01 --live --config" },
@@ -37,6 +37,8 @@ describe.runIf(process.arch === "x64")("VMs beside and under Quorate behave as u
       { script: "virsh snapshot-create-as $vm internal" },
       { script: "virsh snapshot-create-as $vm external --disk-only --diskspec vda,file=$dir/overlay" },
       { script: "virsh snapshot-revert $vm internal --force" },
+      { script: "virsh blockcopy $vm vda $dir/copy --transient-job --wait --pivot" },
+      { script: "virsh snapshot-revert $vm internal --force" },
     ]);
   });
 
@@ -44,6 +46,8 @@ describe.runIf(process.arch === "x64")("VMs beside and under Quorate behave as u
     await expectNoDifference(2, "files", [
       { script: "virsh snapshot-create-as $vm running --memspec $dir/memory.running" },
       { script: "virsh snapshot-revert $vm running" },
+      { script: "virsh managedsave $vm" },
+      { script: "virsh start $vm" },
       { script: "virsh snapshot-delete $vm running" },
       { script: "virsh shutdown $vm" },
       { script: "virsh snapshot-create-as $vm stopped --disk-only" },

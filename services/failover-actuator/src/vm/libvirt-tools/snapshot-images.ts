@@ -21,9 +21,11 @@ export async function definitionToStart(
   const xml = withImagesOf(request.xml, stored.xml);
   if (xml === null) return stored;
   const parsed = deps.definitions.read(xml, request.vm);
-  // A file that needs no preparation is listed by its path. It may end the failover, as it does in a running VM's snapshot.
-  const isCovered = storagesOf(parsed).every(
-    (name) => name.startsWith("/") || storagesOf(stored.parsed).includes(name),
+  const servers = parsed.disks.flatMap(({ endpoints }) =>
+    endpoints.map(({ address, port }) => `${address}:${port}`),
   );
+  const covered = new Set([...storagesOf(stored.parsed), ...servers]);
+  // A file that needs no preparation is listed by its path. It may end the failover, as it does in a running VM's snapshot.
+  const isCovered = storagesOf(parsed).every((name) => name.startsWith("/") || covered.has(name));
   return isCovered && (await deps.otherUserOf(parsed)) === undefined ? { xml, parsed } : stored;
 }
