@@ -40,10 +40,10 @@ export const ALLOWED = {
     script: "virsh domblklist $vm | grep /var/lib/libvirt/images/; virsh change-media $vm hdc --eject --live",
   },
   unreachable: {
-    action: "taking or reverting to an external snapshot without a running guest, above a network disk",
+    action: "a snapshot or revert without a running guest, in an overlay above a network disk",
     result:
       "Fails and leaves the VM off, because only the VM may connect to that disk. `virsh start` boots it with its data unchanged.",
-    error: /qemu-img create .*Could not open backing file: Failed to connect/,
+    error: /qemu-img (?:create|snapshot) .*Could not open backing file: Failed to connect/,
   },
   rebooted: {
     action: "a reboot with `<on_reboot>destroy</on_reboot>`",
