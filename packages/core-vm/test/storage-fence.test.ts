@@ -187,6 +187,7 @@ describe("a host that must register a new path while two VMs run", () => {
     bench.copies = bench.copies.filter(({ vm }) => vm === "a");
     bench.run(7_000_000);
     expect([bench.isUnregistered, bench.copies]).toEqual([false, [{ vm: "a", state: "running" }]]);
+    expect(bench.reasons).toContain("VM_PAUSED_TO_JOIN");
   });
 
   it.each([{ state: "running" }, { state: "paused", held: true }] as const)(

@@ -104,6 +104,7 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
     expect(await boots()).toBe(1);
     await untilConverged(cluster);
     expect(await hosts.host(2).run("quorate vm list")).toMatch(/^web1 .* running .* yes$/m);
+    expect(await hosts.host(4).run("quorate log --level detail")).toContain("VM_DEFINITION_TAKEN_OVER");
     await hosts.host(2).run("quorate check");
   });
 

@@ -126,7 +126,7 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     expect(await log()).toMatch(/was undone.*256 KiB/);
     const replayed = await on(2, "quorate record --out /tmp/edit.gz && quorate replay /tmp/edit.gz");
     expect(replayed).toMatch(/\(vm-domains\): \d+ steps, [1-9]\d* reasons?: equal/);
-    await on(2, "zgrep -q VM_EDIT_UNDONE /tmp/edit.gz");
+    await on(2, "zgrep -q VM_EDIT_UNDONE /tmp/edit.gz && zgrep -q VM_DOMAIN_RESTORED /tmp/edit.gz");
     expect(await said(2, "quorate status --json")).toContain("VM_EDIT_UNDONE");
     await on(2, `grep -q xxxx ${EDITS}/vm1.*.undone.xml && rm ${EDITS}/*`);
     await expect.poll(() => said(2, "quorate status --json"), POLL).not.toContain("VM_EDIT_UNDONE");

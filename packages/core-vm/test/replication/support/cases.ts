@@ -43,6 +43,7 @@ const CUT_OFF = { connection: "standalone", peer: null } as const;
 class Core {
   state: ReplicationState;
   seen: SeenCopy;
+  readonly codes: string[] = [];
   readonly #inFlight = new Map<number, ReplicationStep>();
   #nowUs = 0;
 
@@ -76,7 +77,8 @@ class Core {
 
   take(input: ReplicationInput): void {
     this.#nowUs += 1000;
-    const { state, effects } = stepReplication(this.state, input, this.#nowUs);
+    const { state, effects, reasons } = stepReplication(this.state, input, this.#nowUs);
+    this.codes.push(...reasons.map(({ code }) => code));
     this.state = state;
     for (const { id, step } of effects) this.#inFlight.set(id, step);
   }
@@ -196,6 +198,7 @@ export const CASES: Record<string, () => void> = {
     core.take({ kind: "records", records: [recordWith(7, [copy(1), copy(3)])] });
     core.finds({});
     assert.partialDeepStrictEqual(core.step, { kind: "remove", id: REPLICATION, deletesData: true });
+    forbid(!core.codes.includes("COPY_REMOVED"), "the deletion is not logged");
   },
 
   "a suspect copy is not used while the other one is current, and is resynced only from a usable one"() {
