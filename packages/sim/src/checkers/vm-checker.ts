@@ -164,6 +164,7 @@ export class VmChecker {
     const instanceOn = ({ up, vmKernel }: Host) => (up ? vmKernel?.instances.get(vm) : undefined);
     if (wanted === "running") {
       const at = hosts.filter((host) => host.serves(vm) && instanceOn(host)?.hold === undefined);
+      if (at.length === 0 && this.waitsForRemovedHost(hosts, vm)) return [];
       return at.length === 1 ? [] : [`${vm} runs on ${at.length} nodes`];
     }
     return hosts.flatMap((host) => {
@@ -178,6 +179,13 @@ export class VmChecker {
         return `${vm} is ${wanted}, but node ${host.id} has an instance`;
       return host.serves(vm) ? [] : `${vm} was released, and is cut off on node ${host.id}`;
     });
+  }
+
+  /** A VM whose host was lost for good during a tool's start needs `vm start` (ADR 93). Only a removed host is still off. */
+  private waitsForRemovedHost(hosts: readonly Host[], vm: string): boolean {
+    const newest = newestOnDisks(hosts, vm);
+    const isReserved = (newest?.record.onlyByTool ?? this.desiredRecord(hosts, vm)?.onlyByTool) === true;
+    return isReserved && hosts.some(({ id, up }) => id === newest?.node && !up);
   }
 
   /** Describes each VM that should run and does not run on exactly one host, or should not and has an instance. */
@@ -198,10 +206,7 @@ export class VmChecker {
     const committed = this.world.commandChecker?.recordOf(vm);
     if (committed !== undefined && (committed.wanted !== "running" || this.canConfirm(hosts)))
       return committed;
-    const stored = hosts.flatMap(({ id, disk }) =>
-      disk.vmInventory.records.flatMap((record) => (record.vm === vm ? { node: id, record } : [])),
-    );
-    const newest = newestRecordOf(stored)?.record;
+    const newest = newestOnDisks(hosts, vm)?.record;
     // Until every host has answered once there are no records, and only the VM's host stores a tool's stop.
     const isCurrent = committed === undefined || newest?.applied === committed.applied;
     return newest?.wanted === "stopped" && isCurrent ? newest : committed;
@@ -216,4 +221,12 @@ export class VmChecker {
     );
     return votes >= quorumOf(totalVotes);
   }
+}
+
+function newestOnDisks(hosts: readonly Host[], vm: string) {
+  return newestRecordOf(
+    hosts.flatMap(({ id, disk }) =>
+      disk.vmInventory.records.flatMap((record) => (record.vm === vm ? { node: id, record } : [])),
+    ),
+  );
 }
