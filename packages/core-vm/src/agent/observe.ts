@@ -27,7 +27,7 @@ export function setInstance(context: VmContext, vm: string, state: InstanceState
 }
 
 /** Whether the VM's instance has started under a placement, and its end has not been noticed. */
-export function hasRun(facts: VmFacts | undefined): boolean {
+export function runsUnderPlacement(facts: VmFacts | undefined): boolean {
   const { state, placement = null } = facts?.instance ?? {};
   return placement !== null && (state === "running" || state === "paused");
 }
@@ -38,7 +38,7 @@ export function hasRun(facts: VmFacts | undefined): boolean {
  */
 export function setGone(context: VmContext, facts: VmFacts): void {
   // A saved state is now that of this instance, which was the last to have the disks.
-  if (facts.record?.mayHaveBooted === true && hasRun(facts)) {
+  if (facts.record?.mayHaveBooted === true && runsUnderPlacement(facts)) {
     const { mayHaveBooted: _over, ...record } = facts.record;
     facts.record = { ...record, revision: record.revision + 1 };
   }

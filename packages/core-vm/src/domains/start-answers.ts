@@ -1,6 +1,6 @@
 /** Decides how the start guard is answered when a libvirt tool starts a managed VM (ADR 77 and 93). */
 import { quotedForShell, type VmId, type VmRecord } from "@quorate/contracts";
-import { hasRun } from "../agent/observe.ts";
+import { runsUnderPlacement } from "../agent/observe.ts";
 import type { InstanceEnd } from "../agent/operations.ts";
 import type { VmHostState } from "../agent/state.ts";
 import { objectionToToolStart } from "../agent/tool-starts.ts";
@@ -55,7 +55,7 @@ export function planToolStart(host: VmHostState, start: ToolStart, nowUs: number
     (purpose === "unknown" && (isOff || record.onlyByTool === true));
   if (objection !== null)
     return { refusal: `${objection}. ${seeVm(record.vm)}`, onlyByTool, requestsStart: false };
-  const stale = hasRun(host.vms[record.vm]) ? null : staleSaveText(record, start.hasSavedState);
+  const stale = runsUnderPlacement(host.vms[record.vm]) ? null : staleSaveText(record, start.hasSavedState);
   if (stale !== null) return { refusal: stale, onlyByTool: true, requestsStart: false };
   // A command also ends the wait after a crash loop.
   const needsCommand = record.wanted === "stopped" || record.released !== null || record.onlyByTool === true;
@@ -66,7 +66,10 @@ export function planToolStart(host: VmHostState, start: ToolStart, nowUs: number
   };
 }
 
-/** Ask again with the record of the order, because this host may not have known of the command before. */
+/**
+ * Returns why the managed save must not be restored, or null. Call it again with the record in the master's order, because
+ * this host may not have known of `vm start` when the tool asked.
+ */
 export function staleSaveText({ vm, mayHaveBooted }: VmRecord, hasSavedState: boolean): string | null {
   if (mayHaveBooted !== true || !hasSavedState) return null;
   const why = "its saved state may be older than its disks, because Quorate has been told to start it since";

@@ -85,7 +85,7 @@ function isSnapshotChange([disk, old]: [Element, Element]): boolean {
   return (hasFileOnTop(disk) && hasFileOnTop(old)) || depthIn(old, disk) > 0 || depthIn(disk, old) > 0;
 }
 
-/** A network disk needs no preparation, so it is treated like one that is attached. */
+/** Whether a revert returns to the network disk that a block copy has replaced. Such a disk needs no preparation. */
 function isUndoneCopy([disk, old]: [Element, Element]): boolean {
   return attribute(disk, "type") === "network" && ["file", "network"].includes(attribute(old, "type"));
 }
