@@ -229,7 +229,8 @@ function readmissibleBoot(state: QuorumState, node: NodeId, nowUs: number): stri
     compareViews({ term: voterState.clean.viewTerm, number: voterState.clean.viewNumber }, durable.view) < 0
   )
     return null;
-  if (state.report?.strays?.includes(node) === true) return null;
+  // Only the failover-actuator knows whether the claim is still true, so a new process waits for its first report.
+  if (state.report === null || state.report.strays?.includes(node) === true) return null;
   return isQuarantineOver(state, node, nowUs) ? voterState.name.bootId : null;
 }
 

@@ -32,7 +32,7 @@ import { mayAbridgeReport, ReportSender } from "./report-sender.ts";
 import { hostConfigOf, relocatorConfigOf, type VmsSettings } from "./settings.ts";
 import { createRelocatorState, type Fence, type RelocatorState } from "./master/state.ts";
 import type { StoredRecord } from "./cluster/cluster-vms.ts";
-import { straysOf } from "./master/queries.ts";
+import { possibleStrays, straysOf } from "./master/queries.ts";
 import { withRestarts } from "./master/restart-history.ts";
 import { withUnmanagedElsewhere } from "./master/unmanaged-disks.ts";
 
@@ -166,7 +166,9 @@ export class VmsLoop {
       leaving !== null && leaving.stopsCluster !== true && plain.able.ok ? eligibility : plain.able;
     const report = { ...plain, able, problems: [...plain.problems, ...this.#masterProblems()] };
     const isClean = this.#host.cleanUnderTerm === report.cleanUnderTerm;
-    const lastSent = this.#strays.length === 0 ? report : { ...report, strays: [...this.#strays] };
+    const isFollower = (this.#quorum?.leader ?? this.#settings.node) !== this.#settings.node;
+    const strays = [...new Set([...this.#strays, ...(isFollower ? [] : possibleStrays(this.#relocator))])];
+    const lastSent = strays.length === 0 ? report : { ...report, strays };
     return isClean ? lastSent : { ...lastSent, cleanUnderTerm: null };
   }
 

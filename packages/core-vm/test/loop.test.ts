@@ -125,3 +125,8 @@ it("an exception in the relocator is reported, loses no input, and leaves the ho
   nowUs += 600_000_000;
   expect(loop.withVms(plain).problems).toEqual([]);
 });
+
+it("a process that has just started cannot rule out that another host is a stray", () => {
+  const plain = { able: { ok: true }, problems: [], cleanUnderTerm: null } as unknown as ReportMessage;
+  expect(vmsLoop().withVms(plain).strays).toEqual([2, 3]);
+});

@@ -93,6 +93,7 @@ describe("the whole cluster under faults", () => {
     [1_100_474, "a host that drops out as a live migration to it completes is readmitted"],
     [1_100_634, "a start during the VM's shutdown holds although the failover-actuator crashes"],
     [1_310_001, "a saved state is not restored after a boot that no host has heard of"],
+    [1_402_960, "a restarted master does not readmit a host that its predecessor told to keep a VM"],
     [1_501_404, "a VM whose host is removed during a restore waits for a command"],
   ])("default seed %i: %s", (seed) => mustHold({ seed }));
 

@@ -211,7 +211,8 @@ export const ReportMessageSchema = z.object({
   cleanUnderTerm: TermSchema.nullable(),
   /**
    * Set on the master: nodes outside the view that still have an instance of a VM that now belongs to another host.
-   * They are not readmitted, even if they reported themselves clean before they learnt of the new placement.
+   * They are not readmitted, even if they reported themselves clean before they learnt of the new placement. After a
+   * restart within the term, this includes all nodes that have not answered the new process yet.
    */
   strays: z.array(NodeIdSchema).optional(),
   /** The result of `proveOff`: the power device reported the host as off, in reply to a query sent at `askedAtUs`. */

@@ -15,6 +15,7 @@ import {
   copyMasterState,
   type VmEntry,
   type ActiveMasterState,
+  type MasterState,
   type RelocatorState,
   RelocatorContext,
 } from "./state.ts";
@@ -25,8 +26,11 @@ import { migrationOf } from "./vm-state.ts";
 
 /** Whether a host has accepted an assignment of this mastership, and so will obey no older one. */
 export function answered(context: RelocatorContext, node: NodeId): boolean {
-  const adopted = context.state.cluster.reports[node]?.adopted;
-  const { term, startNumber } = context.masterState;
+  return isAnswerTo(context.masterState, context.state.cluster.reports[node]);
+}
+
+function isAnswerTo({ term, startNumber }: MasterState, report: VmReport | undefined): boolean {
+  const adopted = report?.adopted;
   return adopted !== undefined && adopted.term === term && adopted.number >= startNumber;
 }
 
@@ -250,6 +254,21 @@ export function straysOf({ masterState, quorumStatus, cluster: { reports } }: Re
   return nodes
     .filter((node) => !quorumStatus.members.includes(node) && hasAnothers(node))
     .sort((a, b) => a - b);
+}
+
+/**
+ * Returns the hosts that may be strays without this process knowing it. An earlier incarnation may have told such a host
+ * to keep a VM in this term, and the host counts itself clean until it gets a newer assignment.
+ */
+export function possibleStrays(state: RelocatorState): NodeId[] {
+  const { masterState, quorumStatus, usedTerm, config, cluster } = state;
+  if (masterState?.isFirstOfTerm ?? (quorumStatus !== null && quorumStatus.term !== usedTerm)) return [];
+  return config.nodes.filter(
+    (node) =>
+      node !== config.node &&
+      quorumStatus?.members.includes(node) !== true &&
+      (masterState === null || !isAnswerTo(masterState, cluster.reports[node])),
+  );
 }
 
 /**

@@ -84,9 +84,10 @@ const loss = lostHostCase(
 
 const staleClaim = lostHostCase(
   "machines-stale-claim",
-  "A host returns in time and reports that it is clean, but is cut off again until its VMs run elsewhere; its failover-actuator hangs meanwhile, so the report stands.",
+  "A host returns in time and reports that it is clean, but is cut off again until its VMs run elsewhere; its failover-actuator hangs meanwhile, so the report stands. The master's processes may restart at any time.",
   (round) => {
-    const [host] = round.assignRoles().others;
+    const { master, others } = round.assignRoles();
+    const [host] = others;
     gatherVms(round, host);
     const backAt = LOST_AT + 4;
     // Readmission takes a token, and the report must be made before that.
@@ -94,6 +95,9 @@ const staleClaim = lostHostCase(
     round.isolate(LOST_AT, host, backAt - LOST_AT);
     round.pause(hangsAt, host, "actuator", WAIT_TOKENS + 8);
     round.isolate(hangsAt, host, WAIT_TOKENS + 3);
+    const restart = (process: "actuator" | "evaluator") => () =>
+      round.crash(hangsAt + round.between(1, WAIT_TOKENS + 7), master, process, round.between(0.05, 0.3));
+    round.oneOf(() => undefined, restart("actuator"), restart("actuator"), restart("evaluator"));
   },
 );
 

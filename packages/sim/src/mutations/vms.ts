@@ -282,6 +282,17 @@ export const VM_GUARDS = guards({
     edits: [STRAYS_COME_BACK],
     attempts: [seedsOf("machines-stale-claim", 60)],
   },
+  "no-return-before-answer": {
+    rule: "A master whose failover-actuator has restarted readmits a host only after that has answered the new process.",
+    edits: [
+      {
+        file: SURVEY,
+        find: "(masterState === null || !isAnswerTo(masterState, cluster.reports[node])),",
+        replace: "false,",
+      },
+    ],
+    attempts: [seedsOf("machines-stale-claim", 60)],
+  },
   "owner-in-this-view": {
     rule: "Only the word of a member of this very view says that its copy was never given away.",
     edits: [

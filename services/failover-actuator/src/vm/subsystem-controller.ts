@@ -85,14 +85,17 @@ export class VmSubsystemController {
   }
 
   /**
-   * Adds the VMs' state to the actuator's report. A host that has not inspected its VMs yet is not reported as clean.
+   * Adds the VMs' state to the actuator's report. A host that has not inspected its VMs yet is not reported as clean,
+   * and as master it cannot rule out that another host is a stray.
    */
   withVms(report: ReportMessage): ReportMessage {
     if (this.#subsystem !== null) {
       const problems = [...report.problems, ...this.#filterWatch.problems];
       return this.#subsystem.vmLoop.withVms({ ...report, problems });
     }
-    return this.#config.machines === undefined ? report : { ...report, cleanUnderTerm: null };
+    if (this.#config.machines === undefined) return report;
+    const strays = this.#config.nodes.map(({ id }) => id).filter((id) => id !== this.#options.context.nodeId);
+    return { ...report, cleanUnderTerm: null, strays };
   }
 
   /**
