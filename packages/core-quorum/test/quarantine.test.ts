@@ -79,6 +79,15 @@ describe("quarantine", () => {
     },
   );
 
+  it("does not end before the master's failover-actuator has reported", () => {
+    const cluster = silentInQuarantine();
+    const voterState = cluster.core(8).lastVoterState ?? expect.fail("node 8 has sent nothing");
+    const stateSinceUs = cluster.core(4).peerStates.get(8)?.sinceUs ?? 0;
+    cluster.core(4).report = null;
+    cluster.give(4, { kind: "heard", ballot: voterState, receivedAtUs: cluster.nowUs, stateSinceUs });
+    expect(isIn(cluster)).toBe(false);
+  });
+
   it("a master whose own loop ran late stretches the time until a removal by its timeout multiplier", () => {
     for (const patience of [1, 2.5]) {
       const cluster = ledByFour(3000);

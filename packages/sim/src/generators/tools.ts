@@ -55,7 +55,7 @@ const takenNames = following(
 
 const holds = following(
   "tools-holds",
-  "Disks are held while their guest still shuts down, and a VM is started just after its hold has ended.",
+  "Disks are held while their guest still shuts down, and a VM is started just after its hold has ended. Another is started during its shutdown, just before its host's failover-actuator crashes.",
   (round) => {
     const { host, master, other } = gather(round);
     round.at(AT, { kind: "shutdown-slow", node: host, forUs: round.us(0.8) });
@@ -71,6 +71,12 @@ const holds = following(
     command(round, AT + 11.05, master, "start", "vm2");
     command(round, AT + 11.1, master, "stop", "vm2");
     command(round, AT + 11.15, other, "hold", "vm2");
+    command(round, AT + 16, master, "end-hold", "vm3");
+    command(round, AT + 17, master, "start", "vm3");
+    round.at(AT + 22, { kind: "shutdown-slow", node: host, forUs: round.us(0.8) });
+    command(round, AT + 22, master, "stop", "vm3");
+    command(round, AT + 22.3, master, "start", "vm3");
+    round.crash(AT + round.between(22.35, 22.5), host, "actuator", 0.05);
   },
 );
 

@@ -178,7 +178,7 @@ export const TOOL_GUARDS = guards({
   "start-outlasts-a-shutdown": {
     rule: "A shutdown that Quorate has asked for does not undo a later start, even after a crash.",
     edits: edit("packages/core-vm/src/agent/step.ts", "if (isShuttingDown &&", "if (false &&"),
-    attempts: [defaultSeed(1_100_634)],
+    attempts: HOLDS,
   },
   "arrived-instance-allows-readmission": {
     rule: "The paused target of a complete live migration does not keep its host out of the view.",
