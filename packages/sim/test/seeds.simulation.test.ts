@@ -95,6 +95,7 @@ describe("the whole cluster under faults", () => {
     [1_310_001, "a saved state is not restored after a boot that no host has heard of"],
     [1_402_960, "a restarted master does not readmit a host that its predecessor told to keep a VM"],
     [1_501_404, "a VM whose host is removed during a restore waits for a command"],
+    [1_700_562, "a version that was lost before the quorum-evaluator stored it may be used again"],
   ])("default seed %i: %s", (seed) => mustHold({ seed }));
 
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {

@@ -56,7 +56,10 @@ export class Checker {
   /** Views that were already checked. Nearly every voter state carries the same view object as the previous one. */
   private readonly knownViews = new WeakSet<View>();
   private readonly revisionDigests = new Map<string, string>();
-  /** Revisions that only one host has stored, and that it has never announced. */
+  /**
+   * Revisions that only one host has stored, and that no evaluator's state has named. Other hosts cannot know of them,
+   * and the host's own services tell revisions apart by their content.
+   */
   private readonly unannounced = new Map<string, NodeId>();
   /** For each config revision, the nodes that have ever stored it while they were in the revision's term. */
   private readonly counts = new Map<
@@ -131,6 +134,7 @@ export class Checker {
   /** Checks INV-5 and INV-6 when the evaluator's state reaches the disk. */
   noteEvaluatorSaved(host: Host, state: EvaluatorState): void {
     this.noteView(host, state.view, state.follows === host.id);
+    this.unannounced.delete(versionKey(state.stored));
     if (state.amnesic || state.stored.term !== state.term || state.stored.term === 0) return;
     const key = refKey(state.stored);
     let count = this.counts.get(key);
@@ -266,7 +270,6 @@ export class Checker {
 
   /** Checks INV-6: a config revision is announced only after it is on disk. */
   noteAnnounced(host: Host, ref: ConfigRef): void {
-    this.unannounced.delete(versionKey(ref));
     if (compareConfigRefs(host.disk.revision.ref, ref) < 0)
       this.violate("INV-6", `node ${host.id} announces ${name(ref)}, which is not on its disk`);
   }
