@@ -45,6 +45,11 @@ export const ALLOWED = {
       "Fails and leaves the VM off, because only the VM may connect to that disk. `virsh start` boots it with its data unchanged.",
     error: /qemu-img (?:create|snapshot) .*Could not open backing file: Failed to connect/,
   },
+  kept: {
+    action: "a revert to an internal snapshot whose image was deleted",
+    result: "Fails too, but the VM keeps its definition and can still be started.",
+    error: /Failed to revert snapshot \S+\s+error: Cannot access storage file .* No such file/,
+  },
   rebooted: {
     action: "a reboot with `<on_reboot>destroy</on_reboot>`",
     result:

@@ -131,7 +131,8 @@ class Round {
     const [plain, unmanaged, managed] = await this.#each(async (twin) => {
       const { code, stderr } = await twin.type(script);
       if (twin.role === "managed") this.#haveDiverged ||= ALLOWED.unreachable.error.test(stderr);
-      if (twin.role === "plain") this.#haveDiverged ||= PLAIN_FAULTS.test(stderr);
+      if (twin.role === "plain")
+        this.#haveDiverged ||= PLAIN_FAULTS.test(stderr) || ALLOWED.kept.error.test(stderr);
       if (code !== 0) this.#note(`${twin.role}: exit ${code}: ${stderr}`);
       else if (undo !== undefined && twin.role !== "managed" && isListed(ALLOWED.undone))
         await twin.type(undo);
@@ -168,7 +169,7 @@ class Round {
     const areEqual = async () => {
       const [plain, unmanaged, managed] = await this.#each((twin) => twin.observe(this.#result.steps));
       this.#facts = plain;
-      if (plain["state"] === "running") await this.#dropBrokenCheckpoints(wordsOf(managed["checkpoints"]));
+      if (plain["state"] !== "shut off") await this.#dropBrokenCheckpoints(wordsOf(managed["checkpoints"]));
       differences = [
         ...withRole("unmanaged", compareFacts(plain, unmanaged)),
         ...withRole("managed", compareFacts(plain, managed).filter(isUnlisted)),
