@@ -23,6 +23,18 @@ describe("quorate status", () => {
     expect(status.degraded).toMatchObject([{ code: "peer_away", facts: { node: 8 } }]);
   });
 
+  it.each([
+    { strays: [], remedy: /^Wait/ },
+    { strays: [8], remedy: /bus port/ },
+  ])("names the bus port if only a host's report delays its readmission: $strays", ({ strays, remedy }) => {
+    const quarantines = [{ node: 8, removals: 1, waitUs: 1_000_000, untilUs: quorum.stampUs - 1_000_000 }];
+    const replies = {
+      quorum: reply({ ...quorum, quarantines }, 100),
+      report: reply({ ...report, strays }, 100),
+    };
+    expect(statusOf(snapshot(replies)).degraded[0]?.facts["remedy"]).toMatch(remedy);
+  });
+
   it("has the JSON fields that scripts use", () => {
     expect(statusOf(snapshot())).toMatchObject({
       node: { id: 4, address: "172.31.223.47" },

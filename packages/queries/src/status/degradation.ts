@@ -134,7 +134,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
       node: node.id,
     });
   }
-  found.push(...quarantinedHosts(status));
+  found.push(...quarantinedHosts(status, snapshot.report.value?.strays ?? []));
   if (status.witness !== null && !status.witness.votes && status.role !== "unknown") {
     const { address, port } = status.witness;
     const good = status.endurance === null ? "" : `: ${status.endurance} until it does`;
@@ -216,11 +216,14 @@ function crashes({ crashes: recordings }: Snapshot): Problem[] {
 }
 
 /** A host that is heard again has no lease, and takes no VM, until the master readmits it. Only the master knows when. */
-function quarantinedHosts({ quarantines, nodes }: Status): Problem[] {
+function quarantinedHosts({ quarantines, nodes }: Status, strays: readonly number[]): Problem[] {
   return quarantines.flatMap(({ node, forMs }) => {
     if (forMs === null || nodes.find(({ id }) => id === node)?.state !== "joined") return [];
     const message = `Node ${node} is heard again, but has not been readmitted yet, so it cannot run VMs.`;
-    const remedy = "Wait. `quorate status --verbose` on the master shows for how long.";
+    const remedy =
+      forMs === 0 && strays.includes(node)
+        ? "The master waits for its report that it has no instance of another host's VM. If that lasts, check the bus port (TCP 5407 by default), and run `quorate status` on both hosts."
+        : "Wait. `quorate status --verbose` on the master shows for how long.";
     return { code: "peer_away", message, facts: { node, remedy } };
   });
 }

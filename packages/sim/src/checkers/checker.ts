@@ -56,10 +56,7 @@ export class Checker {
   /** Views that were already checked. Nearly every voter state carries the same view object as the previous one. */
   private readonly knownViews = new WeakSet<View>();
   private readonly revisionDigests = new Map<string, string>();
-  /**
-   * Revisions that only one host has stored, and that no evaluator's state has named. Other hosts cannot know of them,
-   * and the host's own services tell revisions apart by their content.
-   */
+  /** Revisions that only one host has stored, and that no evaluator's state has named, so no heartbeat either. */
   private readonly unannounced = new Map<string, NodeId>();
   /** For each config revision, the nodes that have ever stored it while they were in the revision's term. */
   private readonly counts = new Map<
