@@ -32,7 +32,7 @@ describe("quorate status", () => {
       quorum: reply({ ...quorum, quarantines }, 100),
       report: reply({ ...report, strays }, 100),
     };
-    expect(statusOf(snapshot(replies)).degraded[0]?.facts["remedy"]).toMatch(remedy);
+    expect(statusOf(snapshot(replies)).degraded[0]?.facts?.["remedy"]).toMatch(remedy);
   });
 
   it("has the JSON fields that scripts use", () => {
