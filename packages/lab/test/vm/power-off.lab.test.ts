@@ -76,7 +76,8 @@ describe.runIf(process.arch === "x64")("a VM that no gate can fence", () => {
     const after = await answerOfVm1(before?.run);
     expect(after?.run).not.toBe(before?.run);
     expect(boards.cut).toEqual([owner]);
-    expect(boards.calls(owner).slice(0, 2)).toEqual(["status", "off"]);
+    // The other hosts also query the device periodically, from 30 s after their start.
+    expect(boards.calls(owner).join(" ")).toMatch(/^(status )+off( status)+$/);
     expect(sharedDisks(traffic.report())).toEqual([]);
     traffic.close();
     expect(await printedAnywhere(others(owner), ["log", "-n", "200"], "its power device reports")).toBe(true);
