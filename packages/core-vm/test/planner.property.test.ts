@@ -163,5 +163,8 @@ describe("plan", () => {
       message: expect.stringMatching(/node 1\b.*memory.*node 2\b.*drained/),
       facts: { vm: "big" },
     });
+    expect(plan(nodes.slice(0, 1), [vm], OPEN_POLICY).left.get("big")?.message).toContain(
+      "does not fit on node 1:",
+    );
   });
 });

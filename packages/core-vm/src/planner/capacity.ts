@@ -267,10 +267,12 @@ export class CapacityModel {
     const objections = this.#living().map(
       (load) => `node ${load.node.node}: ${this.#objection(vm, load) ?? "fits"}`,
     );
+    // A move to a named host considers only that one.
+    const where = objections.length === 1 ? "does not fit on" : "fits on no host:";
     const message =
       objections.length === 0
         ? `No host can take ${vm.vm} now.`
-        : `${vm.vm} fits on no host: ${objections.join(", ")}.`;
+        : `${vm.vm} ${where} ${objections.join(", ")}.`;
     return { code: "VM_NO_ROOM", message, facts: { vm: vm.vm, memoryMib: vm.memoryMib, vcpus: vm.vcpus } };
   }
 }

@@ -247,6 +247,8 @@ for (slurp("$state/start-guard/vms") =~ /^(.*)\n/mg) {
   my ($has_name, $has_uuid) = ($its_name eq $name, $uuid ne '' && $its_uuid eq $uuid);
   ask_node($whole, $text, $hold eq 'free') if $has_name && $has_uuid;
   next if $has_name && $has_uuid && $hold eq 'free';
+  refuse("it has a managed VM's name, but another UUID. First rename it (virsh domrename) or remove it. $text")
+    if $has_name && !$has_uuid && $its_uuid ne '';
   refuse($text) if $has_name;
   refuse("it has the UUID of $its_name. $text") if $has_uuid;
   refuse("it has the user of $its_name, as a clone does, and would be cut off with it. Have Quorate manage it, or remove its <seclabel>.")

@@ -52,10 +52,11 @@ function call(name: string, index: number, devices = "", operation = "prepare"):
 describe("the start guard's hook", () => {
   it("refuses a managed VM's name and UUID when it is started, restored or received, and at no other time", () => {
     for (const operation of ["prepare", "restore", "migrate"]) {
-      expect(call("web 1", 9, "", operation)).toContain("web 1 is on h2.");
+      expect(call("web 1", 9, "", operation)).toMatch(/virsh domrename.*web 1 is on h2\./);
       expect(call("copy", 1, "", operation)).toContain("the UUID of web 1");
       expect(call("web", 9, "", operation)).toBeNull();
     }
+    expect(call("web 1", 1)).toContain("web 1: web 1 is on h2.");
     for (const operation of ["reconnect", "start", "started", "stopped", "release", "attach", "new"])
       expect(call("web 1", 1, "", operation)).toBeNull();
   });
