@@ -72,7 +72,7 @@ function consequence(before: VmRecord, after: VmRecord): string {
         : "";
     return given.length === 0
       ? `it has the devices of its definition again${before.started?.gated === false && after.started?.gated === true ? ", and Quorate can cut it off again" : ""}.`
-      : `it has ${given.join(", ")} now, which is not in its definition and will be lost at a restart.${held}`;
+      : `it has ${given.join(", ")} now. That is lost at a restart, unless it is also stored in its definition.${held}`;
   }
   if (snapshot !== null)
     return `it writes to a snapshot file on this host, ${snapshot}. Until the snapshot is merged, the VM cannot be started elsewhere.`;

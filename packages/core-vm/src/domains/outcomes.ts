@@ -71,7 +71,7 @@ export function reasonOf(step: ChangeStep, outcome: DomainOutcome): Reason | nul
   if (step.kind === "discard-saved-state") return savedStateDiscarded(vm, step.why);
   if (step.kind === "rename") {
     const command = `quorate vm rename ${name} ${quotedForShell(step.from)}`;
-    return restored(vm, `was renamed in libvirt, which is undone. To rename it: ${command}`);
+    return restored(vm, `was renamed in libvirt, which is undone. To rename it, stop it and run: ${command}`);
   }
   if (step.kind === "disable-autostart")
     return restored(vm, "had libvirt's autostart, which is off again: Quorate starts it after a boot.");
