@@ -101,6 +101,18 @@ describe("a blackout", () => {
     expect(blackouts(all(ready))[0]?.endedMs).toBe(WALL_MS + BACK_MS + 2 * HOUR_MS);
   });
 
+  it("includes a crash that a host reports only after it has joined", () => {
+    const late = boot(8, 2, [
+      start(BACK_MS + 8),
+      [BACK_MS + 3200, Q, "SLAVE", "Follows.", role("suspended", "slave", 2)],
+      ...crashed(BACK_MS + 4000, HOUR_MS).slice(1),
+    ]);
+    const [newest] = incidentsOf([...all().slice(0, 2).flat(), ...boot(8, 1, [start(0)]), ...late]).filter(
+      ({ kind }) => kind !== "vm",
+    );
+    expect(newest).toMatchObject({ kind: "blackout", hosts: [2, 4, 8] });
+  });
+
   it("has a time and a downtime if the hosts have stored how long they ran", async () => {
     const journals = all().map((rows) => ({ node: rows[0]?.node ?? 0, rows }));
     for (const own of journals) {

@@ -21,7 +21,8 @@ const news = () =>
 async function expectAgreement(ids: readonly number[], cause: string | undefined): Promise<void> {
   const summary = { cause, effect: expect.stringContaining("vm1 and vm2 were restarted") };
   for (const id of ids) {
-    expect(JSON.parse(await product.shell(id, "quorate why --json"))).toMatchObject({
+    const why = await product.shell(id, "quorate why --json");
+    expect(JSON.parse(why), `node ${id}: ${why}`).toMatchObject({
       summary,
       incident: { hosts: product.ids, vms: VMS },
     });

@@ -82,8 +82,10 @@ export class Sorter {
   readonly #blackouts: readonly Blackout[];
   readonly #ofBlackouts = new Map<Blackout, Group>();
   readonly #signs: ReadonlyMap<JournalRow, Blackout>;
-  /** The boots after a blackout whose hosts have not joined the cluster yet. */
+  /** The boots after a blackout. */
   readonly #returning = new Map<string, Blackout>();
+  /** Those of them in which the host has joined the cluster. */
+  readonly #joined = new Set<string>();
   /** The boots that a rolling reboot is about to end. */
   readonly #rebooting = new Set<string>();
   #shutdown: { group: Group; course: Shutdown } | undefined;
@@ -187,8 +189,9 @@ export class Sorter {
   #returnOf(row: JournalRow): Blackout | undefined {
     const boot = `${row.node} ${row.bootId}`;
     const blackout = this.#returning.get(boot);
-    if (blackout === undefined) return undefined;
-    if (isJoining(row)) this.#returning.delete(boot);
+    // On a busy host, the journal may start and report the crash only after the host has joined.
+    if (blackout === undefined || (this.#joined.has(boot) && row.code !== "HOST_WENT_DOWN")) return undefined;
+    if (isJoining(row)) this.#joined.add(boot);
     const group = this.#groupOf(blackout, row);
     if (
       this.#recovery?.group !== group &&
