@@ -105,6 +105,17 @@ describe("sending decisions to the journal", () => {
     await close();
   });
 
+  it("stores a VM's change back, although it repeats a message", async () => {
+    const { close } = await openJournal();
+    const from = recorder();
+    for (const message of ["as defined", "has vdb", "has vdb", "as defined"])
+      from.record({ reason: { code: "VM_CHANGED", message, facts: { vm: "web1" } } });
+    record(from, "last");
+    await until("the journal has them", () => messages().includes("last"));
+    expect(messages()).toEqual(["as defined", "has vdb", "as defined", "last"]);
+    await close();
+  });
+
   it("stores a burst of identical messages only once", async () => {
     const { close } = await openJournal();
     const from = recorder();

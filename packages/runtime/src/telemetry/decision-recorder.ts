@@ -49,7 +49,7 @@ export class DecisionRecorder {
   readonly #node: NodeId;
   readonly #path: string;
   readonly #ring: Decision[] = [];
-  readonly #repeats = new Map<string, { untilMs: number; count: number }>();
+  readonly #repeats = new Map<string, { message: string; untilMs: number; count: number }>();
   #seq = 0;
   /** All decisions up to this number have been written to the current connection. */
   #sentSeq = 0;
@@ -147,16 +147,18 @@ export class DecisionRecorder {
    * Returns null if the reason was recorded a moment ago and is only counted. Otherwise returns how many repeats were
    * suppressed since it was last recorded.
    */
-  #countRepeat(reason: ReceivedReason): number | null {
-    const key = `${reason.code} ${reason.message}`;
+  #countRepeat({ code, message, facts }: ReceivedReason): number | null {
+    // A VM that changes and changes back is no repeat: the journal would end with a state that no longer holds.
+    const key = `${code} ${facts?.["vm"] ?? message}`;
     const nowMs = performance.now();
-    const earlier = this.#repeats.get(key);
+    const last = this.#repeats.get(key);
+    const earlier = last?.message === message ? last : undefined;
     if (earlier !== undefined && nowMs < earlier.untilMs) {
       earlier.count += 1;
       return null;
     }
     this.#repeats.delete(key);
-    this.#repeats.set(key, { untilMs: nowMs + REPEAT_MS, count: 0 });
+    this.#repeats.set(key, { message, untilMs: nowMs + REPEAT_MS, count: 0 });
     if (this.#repeats.size > MAX_TRACKED_REPEATS) {
       const [oldest] = this.#repeats.keys();
       if (oldest !== undefined) this.#repeats.delete(oldest);
