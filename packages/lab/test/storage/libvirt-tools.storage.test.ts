@@ -68,6 +68,7 @@ describe.runIf(process.arch === "x64")("libvirt's tools on NFS, a SAN and replic
       .poll(() => said(first, "virsh domblklist on-replicated --inactive"), POLL)
       .toContain("/dev/quorate/");
     await first.run("virsh destroy on-replicated");
+    expect(await said(first, "quorate log --level detail -n 500 --json")).toContain("DISKS_SWITCHING");
   });
 
   it("names the restart of libvirt that snapshots of stopped VMs need", async () => {
