@@ -1,4 +1,10 @@
-import { type ClusterConfig, isSameJson, type NodeConfig, type QuorumMessage } from "@quorate/contracts";
+import {
+  type ClusterConfig,
+  isSameJson,
+  type NodeConfig,
+  type NodeId,
+  type QuorumMessage,
+} from "@quorate/contracts";
 import type { UnreadRecords } from "./state.ts";
 
 export interface Objection {
@@ -36,14 +42,39 @@ function wireObjection(before: ClusterConfig, after: ClusterConfig): Objection |
       WIRE_HINT,
     );
   }
-  for (const ring of before.rings) {
-    const next = after.rings.find((candidate) => candidate.ring === ring.ring);
-    if (next === undefined) return unsafe(`Ring ${ring.ring} would be removed.`, WIRE_HINT);
-    if (next.mcastaddr !== ring.mcastaddr || next.mcastport !== ring.mcastport) {
-      return unsafe(`The multicast address or port of ring ${ring.ring} would change.`, WIRE_HINT);
-    }
-  }
+  if (!keepsRing(before, after, 0))
+    return unsafe("The multicast address or port of ring 0 would change.", WIRE_HINT);
   return null;
+}
+
+function keepsRing(before: ClusterConfig, after: ClusterConfig, ring: number): boolean {
+  const [old, next] = [before.rings[ring], after.rings[ring]];
+  return next?.mcastaddr === old?.mcastaddr && next?.mcastport === old?.mcastport;
+}
+
+/**
+ * Refuses to remove or change a further ring while a member depends on it. The nodes take the change one after the
+ * other, so only ring 0 is sure to connect them meanwhile.
+ */
+function ringObjection(
+  before: ClusterConfig,
+  after: ClusterConfig,
+  quorum: QuorumMessage,
+  joinedOnRing0: readonly NodeId[],
+): Objection | null {
+  const members = before.nodes.filter(({ id }) => quorum.view.members.some(({ node }) => node === id));
+  const keepsAddress = ({ id, addresses }: NodeConfig, ring: number) =>
+    addresses[ring] === undefined ||
+    after.nodes.find((node) => node.id === id)?.addresses[ring] === addresses[ring];
+  const lost = before.rings.find(
+    ({ ring }) => !keepsRing(before, after, ring) || !members.every((node) => keepsAddress(node, ring)),
+  );
+  const dependent = members.find(({ id }) => id !== quorum.node && !joinedOnRing0.includes(id));
+  if (lost === undefined || dependent === undefined) return null;
+  return unsafe(
+    `Ring ${lost.ring} would be removed or changed while ring 0 does not work between the master and node ${dependent.id}.`,
+    "Repair ring 0 first. `quorate links` shows all links.",
+  );
 }
 
 /**
@@ -80,16 +111,12 @@ function isOutAndFenced(node: number, quorum: QuorumMessage): boolean {
   return !inView && quorum.fences.some((fence) => fence.node === node && fence.verdict === "yes");
 }
 
-/** Whether one of the node's existing addresses changes or is removed. An address on an additional ring is harmless. */
-function isReaddressed(node: NodeConfig, next: NodeConfig): boolean {
-  return node.addresses.some((address, ring) => next.addresses[ring] !== address);
-}
-
 /** Why a running cluster must not change from `before` to `after`. Null when it may. */
 export function objectionToChange(
   before: ClusterConfig,
   after: ClusterConfig,
   quorum: QuorumMessage,
+  joinedOnRing0: readonly NodeId[],
 ): Objection | null {
   const wire = wireObjection(before, after);
   if (wire !== null) return wire;
@@ -112,7 +139,7 @@ export function objectionToChange(
   }
   for (const node of before.nodes) {
     const next = after.nodes.find((candidate) => candidate.id === node.id);
-    if (next !== undefined && !isReaddressed(node, next)) continue;
+    if (next?.addresses[0] === node.addresses[0]) continue;
     if (isOutAndFenced(node.id, quorum)) continue;
     const what = next === undefined ? "leave the node list" : "get another address";
     return unsafe(
@@ -121,7 +148,7 @@ export function objectionToChange(
         "then apply this again.",
     );
   }
-  return null;
+  return ringObjection(before, after, quorum, joinedOnRing0);
 }
 
 /**

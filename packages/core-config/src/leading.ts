@@ -127,7 +127,7 @@ function readmit(context: StepContext, quorum: QuorumMessage): boolean {
 
 /** Makes a revision from the oldest waiting proposal, answers why it cannot, or leaves it waiting. */
 function takeProposal(context: StepContext, quorum: QuorumMessage, proposal: Proposal): void {
-  const { stored, config, proposals, unreadRecords } = context.state;
+  const { stored, config, proposals, unreadRecords, joinedOnRing0 } = context.state;
   change(context, { proposals: proposals.slice(1) });
   const reply = (result: ProposalResult) => answer(context, proposal.id, result);
   // Content is compared and not the term, because a new master's stamp changes nothing that the proposer saw.
@@ -154,7 +154,7 @@ function takeProposal(context: StepContext, quorum: QuorumMessage, proposal: Pro
       ),
     );
   }
-  const objection = objectionToChange(config, verdict.config, quorum);
+  const objection = objectionToChange(config, verdict.config, quorum, joinedOnRing0);
   if (objection !== null) return reply(failure(objection.code, objection.message, objection.hint));
   if (waitsForRecords(config, verdict.config, unreadRecords)) return change(context, { proposals });
   const version = stored.ref.version + 1;

@@ -62,6 +62,8 @@ export interface ConfigStoreState {
   readonly quorum: QuorumMessage | null;
   /** Sorted by node. */
   readonly hints: readonly Hint[];
+  /** The peers with which ring 0 works in both directions. */
+  readonly joinedOnRing0: readonly NodeId[];
   /** Since when no master has been known. Null while one is. */
   readonly leaderlessSinceUs: number | null;
   /**
@@ -194,6 +196,7 @@ export function createConfigStore(
     config,
     quorum: null,
     hints: [],
+    joinedOnRing0: [],
     leaderlessSinceUs: null,
     mastershipIsNew: false,
     stampNotBeforeUs: 0,

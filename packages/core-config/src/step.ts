@@ -73,7 +73,10 @@ function onPeers(context: StepContext, message: PeersMessage): void {
   const hints: Hint[] = [];
   for (const peer of message.peers)
     if (peer.config !== null) hints.push({ node: peer.node, ref: peer.config });
-  change(context, { hints: hints.sort((left, right) => left.node - right.node) });
+  const joinedOnRing0 = message.peers
+    .filter(({ links }) => links.some(({ ring, hears, heard }) => ring === 0 && hears && heard))
+    .map(({ node }) => node);
+  change(context, { hints: hints.sort((left, right) => left.node - right.node), joinedOnRing0 });
 }
 
 function announce(context: StepContext): void {

@@ -1,4 +1,5 @@
 import type { ClusterConfig } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { objectionToChange } from "../src/index.ts";
 import { configOf, quorumMessage, refOf } from "./model-config.ts";
@@ -13,7 +14,7 @@ const view = { term: 1, number: 4, members };
 const ref = refOf(1, "x");
 
 function objection(after: ClusterConfig, part: Parameters<typeof quorumMessage>[0] = { stored: ref, view }) {
-  return objectionToChange(before, after, quorumMessage(part));
+  return objectionToChange(before, after, quorumMessage(part), []);
 }
 
 describe("the rules for changing a running cluster", () => {
@@ -70,6 +71,42 @@ describe("the rules for changing a running cluster", () => {
     expect(objection({ ...before, routePort: 1234 })?.code).toBe("UNSAFE");
     expect(objection({ ...before, rings: [{ ...ring, mcastport: 5406 }] })?.code).toBe("UNSAFE");
     expect(objection({ ...before, rings: [ring, { ring: 1, mcastport: 5407, ttl: 1 }] })).toBeNull();
+  });
+
+  describe("with two rings", () => {
+    const onBoth = (id: number, second = `10.1.0.${id}`) => node(id, { addresses: [`10.0.0.${id}`, second] });
+    const rings = [0, 1].map((ring) => ({ ring, mcastport: 5405, ttl: 1 }));
+    const two = configOf({ rings, nodes: [onBoth(1), onBoth(2), onBoth(3)] });
+    const objectionWith = (after: ClusterConfig, joinedOnRing0: number[], inView = members) =>
+      objectionToChange(
+        two,
+        after,
+        quorumMessage({ node: 1, stored: ref, view: { ...view, members: inView } }),
+        joinedOnRing0,
+      );
+
+    it.each<[string, ClusterConfig]>([
+      ["removing ring 1", before],
+      ["taking a member off ring 1", { ...two, nodes: [onBoth(1), node(2), onBoth(3)] }],
+      ["another address on ring 1", { ...two, nodes: [onBoth(1), onBoth(2, "10.1.0.22"), onBoth(3)] }],
+      ["another port on ring 1", { ...two, rings: rings.with(1, { ring: 1, mcastport: 5406, ttl: 1 }) }],
+    ])("allow %s only while ring 0 reaches every member", (_, after) => {
+      expect(objectionWith(after, [2, 3])).toBeNull();
+      expect(objectionWith(after, [2])).toMatchObject({
+        code: "UNSAFE",
+        message: mentioning("Ring 1", "node 3"),
+      });
+      expect(objectionWith(after, [2], members.slice(0, 2))).toBeNull();
+    });
+
+    it("allow other changes while ring 0 is down", () => {
+      expect(objectionWith({ ...two, tokenMs: 3000 }, [])).toBeNull();
+    });
+
+    it("refuse to remove ring 0", () => {
+      const nodes = [1, 2, 3].map((id) => node(id, { addresses: [`10.1.0.${id}`] }));
+      expect(objectionWith({ ...before, nodes }, [2, 3])?.code).toBe("UNSAFE");
+    });
   });
 
   it("refuse a configuration with which a node would not start", () => {

@@ -314,6 +314,9 @@ describe("the product on two rings with unicast and a second address, IPv6", {
     ring: number,
   ) => status.peers.find((peer) => peer.id === id)?.links.find((link) => link.ring === ring);
 
+  const REMOVE_RING_1 = `quorate config show > /tmp/two.conf
+    sed '/ring1_addr/d' /tmp/two.conf > /tmp/one.conf; quorate config apply /tmp/one.conf`;
+
   it("serves at both addresses", async () => {
     await Promise.all([product.serves(start.master, VIP), product.serves(start.master, VIP_V6)]);
   });
@@ -379,8 +382,28 @@ describe("the product on two rings with unicast and a second address, IPv6", {
     expect(await waitUntil(isTaken, LIMIT_MS, 300)).toBe(true);
     for (const id of product.ids)
       await product.until(id, ({ configuration }) => (configuration.version ?? 0) > version);
+    const removal = await product.lab.exec(master, ["sh", "-c", `${REMOVE_RING_1} --json`], LIMIT_MS);
+    expect(JSON.parse(removal.stdout)).toMatchObject({ error: { code: "UNSAFE" } });
     await product.lab.heal();
     await product.converged();
+  });
+
+  it("keeps its master and its view while ring 1 is removed and added again", async () => {
+    const { master } = await product.converged();
+    const { view } = await product.until(master, () => true);
+    const untilLinks = (count: number) =>
+      Promise.all(
+        product.ids.map((id) =>
+          product.until(id, ({ peers }) => peers.every(({ links }) => links.length === count)),
+        ),
+      );
+    await product.shell(master, REMOVE_RING_1);
+    await untilLinks(1);
+    await product.converged();
+    await product.shell(master, "quorate config apply /tmp/two.conf");
+    await untilLinks(2);
+    await product.converged();
+    expect(await product.status(master)).toMatchObject({ role: "master", view });
   });
 
   it("readmits a host that boots with its ring 0 cable unplugged", async () => {
