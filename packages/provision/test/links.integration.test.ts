@@ -14,6 +14,7 @@ import {
   readProbe,
   DEFAULT_CLUSTER_PORTS,
 } from "../src/index.ts";
+import { stockHost } from "./hosts.ts";
 
 const HOSTS = ["127.0.81.1", "127.0.81.2", "127.0.81.3"];
 
@@ -99,6 +100,25 @@ describe("the hosts' probes of each other", () => {
     [60, 3000],
     [5000, 3000],
   ])("with %d ms of delay propose a token of %d ms", (worstMs, tokenMs) => {
-    expect(suggestedToken(probed(() => undefined, worstMs))).toEqual({ tokenMs, worstMs });
+    expect(
+      suggestedToken(
+        probed(() => undefined, worstMs),
+        [stockHost(1)],
+      ),
+    ).toEqual({ tokenMs, worstMs });
+  });
+
+  it.each([
+    [0.4, 1000],
+    [60, 3000],
+  ])("with %d ms of delay propose a token of %d ms if a host has libvirt", (worstMs, tokenMs) => {
+    const units = { libvirtd: { isThere: true, isActive: false, isEnabled: true } };
+    const hosts = [stockHost(1), { ...stockHost(2), units }];
+    expect(
+      suggestedToken(
+        probed(() => undefined, worstMs),
+        hosts,
+      ).tokenMs,
+    ).toBe(tokenMs);
   });
 });

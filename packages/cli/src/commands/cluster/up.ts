@@ -153,7 +153,10 @@ async function probe(cluster: Cluster, hosts: Hosts, set: HostSet) {
   const forVms = await set.probeVmPorts(cluster.members, cluster.config, hosts);
   if (cluster.hasBegun || hosts.size === 1) return { closed: forVms, tokenMs: null, worstMs: null };
   const probed = await set.probe(cluster, hosts);
-  return { closed: [...linkFindings(probed, portsOf(cluster.config)), ...forVms], ...suggestedToken(probed) };
+  return {
+    closed: [...linkFindings(probed, portsOf(cluster.config)), ...forVms],
+    ...suggestedToken(probed, [...hosts.values()]),
+  };
 }
 
 function nextBatch(

@@ -154,7 +154,10 @@ function findCalls(
       fault("HOST_UNREACHABLE", host, `cannot connect to ${from} on TCP ${routePort}`, remedy);
     }
   }
-  const { tokenMs: suggested, worstMs } = suggestedToken([...calls.values()].map((probe) => ({ probe })));
+  const { tokenMs: suggested, worstMs } = suggestedToken(
+    [...calls.values()].map((probe) => ({ probe })),
+    inspected.map(({ facts }) => facts),
+  );
   if (worstMs * 2 <= slackMs(tokenMs)) return;
   const remedy = `Check whether a host is overloaded. If that is normal, set token: ${suggested} (quorate config show, quorate config apply).`;
   const what = `The token of ${tokenMs} ms is too short for these hosts: there were delays of ${worstMs} ms, and it allows ${Math.floor(slackMs(tokenMs))} ms.`;

@@ -3,9 +3,11 @@
  * delays.
  */
 import { timingOf } from "@quorate/corosync-conf";
+import type { HostFacts } from "../inspect/facts.ts";
 import type { Probe } from "./link-probe.ts";
 import type { ClusterPorts } from "../ports.ts";
 import type { Finding } from "../spec.ts";
+import { hasLibvirt } from "../vm-management.ts";
 
 export interface Probed {
   host: string;
@@ -50,16 +52,23 @@ interface Lateness {
   probe: { lateMs: number; peers: readonly { worstMs: number }[] };
 }
 
+/** A lapsed lease pauses a host's VMs, and a shorter token restarts none of them sooner. */
+const LEAST_TOKEN_FOR_VMS_MS = 1000;
+
 /**
  * Returns the shortest token whose slack is at least ten times the worst measured delay, or else the longest on offer.
  */
-export function suggestedToken(probed: readonly Lateness[]): { tokenMs: number; worstMs: number } {
+export function suggestedToken(
+  probed: readonly Lateness[],
+  hosts: readonly HostFacts[],
+): { tokenMs: number; worstMs: number } {
   const worstMs = Math.max(
     0,
     ...probed.flatMap(({ probe }) => [probe.lateMs, ...probe.peers.map((peer) => peer.worstMs)]),
   );
-  const hasEnoughSlack = (tokenMs: number) => slackMs(tokenMs) >= MARGIN * worstMs;
-  return { tokenMs: TOKENS_MS.find(hasEnoughSlack) ?? Math.max(...TOKENS_MS), worstMs };
+  const leastMs = hosts.some(hasLibvirt) ? LEAST_TOKEN_FOR_VMS_MS : 0;
+  const isLongEnough = (tokenMs: number) => tokenMs >= leastMs && slackMs(tokenMs) >= MARGIN * worstMs;
+  return { tokenMs: TOKENS_MS.find(isLongEnough) ?? Math.max(...TOKENS_MS), worstMs };
 }
 
 /** Returns the largest delay that does not cost a lease. */
