@@ -23,6 +23,7 @@ export {
   withHostKeysOf,
 } from "./edit/prio.ts";
 export { withMissingSettings } from "./edit/restore.ts";
+export { addToRing, removeRing } from "./edit/rings.ts";
 export {
   removeVmRules,
   renameVmInRules,

@@ -23,7 +23,14 @@ export { readInspection, readJson } from "./plan/inspect/parse.ts";
 export { type InspectionOptions, inspectionScript } from "./plan/inspect/script.ts";
 export { newcomerScript, nodeScript, readNewcomer, readNode } from "./plan/probes/join-probe.ts";
 export { type VmPlan, readVmPlan } from "./plan/check/vm-plan.ts";
-export { addressesFor, clusterOf, hostOf, type Member, type RunningCluster } from "./plan/members.ts";
+export {
+  addressesFor,
+  clusterOf,
+  hostOf,
+  type Member,
+  type RunningCluster,
+  runningOn,
+} from "./plan/members.ts";
 export { type ChangePlan, type ChangeStep, type NodeChange, planChange } from "./plan/node-change.ts";
 export { interfaceWith } from "./plan/network.ts";
 export { type ClusterPorts, freePorts, portsOf, DEFAULT_CLUSTER_PORTS } from "./plan/ports.ts";
@@ -44,10 +51,13 @@ export {
   sshNamesOf,
   storeSshNamesScript,
 } from "./plan/ssh-names.ts";
+export { describeRings } from "./plan/rings/describe.ts";
+export { unusedNetworks } from "./plan/rings/unused.ts";
 export { isBeingStarted, type Step, stepsLeft } from "./plan/steps.ts";
 export {
   ownKeyScript,
   prepareScript,
+  restartBusScript,
   reviveScript,
   type SecretFile,
   startScript,

@@ -1,4 +1,4 @@
-import type { HostFacts } from "../src/plan/inspect/facts.ts";
+import type { HostFacts, HostInterface } from "../src/plan/inspect/facts.ts";
 import { evaluateSpec, DEFAULT_CLUSTER_PORTS, type ClusterSpec } from "../src/index.ts";
 
 export const ADDRESS = "10.0.0.50";
@@ -12,10 +12,32 @@ export const SPEC: ClusterSpec = {
   clusterPorts: DEFAULT_CLUSTER_PORTS,
   clusterName: "quorate",
   tokenMs: null,
+  rings: null,
   file: null,
 };
 
 const UNIT = { isThere: true, isActive: false, isEnabled: false };
+
+/** A network card with a static address, unless `part` says otherwise. */
+export function interfaceOf(
+  name: string,
+  own: string | null,
+  part: Partial<HostInterface> = {},
+): HostInterface {
+  const [address = "", length] = own?.split("/") ?? [];
+  const addresses = own === null ? [] : [{ address, prefixLength: Number(length), kind: "static" as const }];
+  return {
+    name,
+    kind: "plain",
+    lower: [],
+    mtu: 1500,
+    isUp: true,
+    hasCarrier: true,
+    mac: "",
+    addresses,
+    ...part,
+  };
+}
 
 /** A freshly installed Debian host. `number` is the last octet of its address. */
 export function stockHost(number: number): HostFacts {
@@ -32,13 +54,10 @@ export function stockHost(number: number): HostFacts {
     clockAheadMs: 0,
     interfaces: [
       {
-        name: "vmbr0",
-        mtu: 1500,
-        isUp: true,
-        hasCarrier: true,
+        ...interfaceOf("vmbr0", `10.0.0.${number}/24`, { kind: "bridge", lower: ["eth0"] }),
         mac: `02:00:00:00:00:0${number}`,
-        addresses: [{ address: `10.0.0.${number}`, prefixLength: 24 }],
       },
+      interfaceOf("eth0", null),
     ],
     listeners: [],
     units: { quorate: { ...UNIT, isThere: false }, vmmgr: UNIT },
@@ -70,6 +89,36 @@ export function stockHost(number: number): HostFacts {
 
 export function stockHosts(names: readonly string[] = ["a", "b", "c"]): Map<string, HostFacts> {
   return new Map(names.map((name, index) => [name, stockHost(index + 1)]));
+}
+
+/** Gives each of the named hosts a further interface. `#` in the address stands for the host's number. */
+export function withInterface(
+  hosts: ReadonlyMap<string, HostFacts>,
+  [device, own, part]: Parameters<typeof interfaceOf>,
+  names: readonly string[] = [...hosts.keys()],
+): Map<string, HostFacts> {
+  return new Map(
+    [...hosts].map(([name, facts]) => {
+      const added = interfaceOf(device, own?.replace("#", facts.hostName.replace("host-", "")) ?? null, part);
+      return [name, names.includes(name) ? { ...facts, interfaces: [...facts.interfaces, added] } : facts];
+    }),
+  );
+}
+
+/** Returns the hosts after `quorate up` has given their running cluster these further rings. */
+export function withRings(
+  hosts: ReadonlyMap<string, HostFacts>,
+  rings: readonly string[],
+): Map<string, HostFacts> {
+  const { cluster } = evaluateSpec({ ...SPEC, rings }, hosts);
+  if (cluster === null) throw new Error("the rings are refused");
+  const { document } = cluster;
+  return new Map(
+    [...hosts].map(([name, facts]) => [
+      name,
+      { ...facts, file: document, memory: { ...facts.memory, document } },
+    ]),
+  );
 }
 
 /** Returns a placeholder key. It is never used for cryptography. */

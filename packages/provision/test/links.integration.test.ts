@@ -1,4 +1,6 @@
 import { execFile } from "node:child_process";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
 import { createServer } from "node:net";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
@@ -52,6 +54,18 @@ describe("the hosts' probes of each other", () => {
     const others = (own: string) => HOSTS.filter((peer) => peer !== own);
     const result = await Promise.all(HOSTS.map((own) => probe(own, others(own), 30_000)));
     expect(result).toEqual(HOSTS.map((own) => others(own).map((peer) => seen(peer, true))));
+  });
+
+  it("work beside a running node that has the ports", async () => {
+    const [own, node] = ["127.0.84.1", "127.0.84.2"];
+    const [heartbeats, routes] = [createSocket("udp4").bind(5405, node), createServer().listen(5407, node)];
+    await Promise.all([once(heartbeats, "listening"), once(routes, "listening")]);
+    // The node does not answer, so the other probe waits for its whole time.
+    const result = await Promise.all([probe(own, [node], 3000), probe(node, [own], 30_000)]).finally(() => {
+      heartbeats.close();
+      routes.close();
+    });
+    expect(result).toEqual([[seen(node, true)], [seen(own, true)]]);
   });
 
   it("let a newcomer and the nodes that run find each other's ports", async () => {

@@ -37,7 +37,7 @@ describe("the preflight checks", () => {
     [["b:", ADDRESS, "eno1", "vmbr0"], (b) => b.interfaces.forEach((each) => (each.name = "eno1"))],
     [
       ["b:", ADDRESS, "vmbr0"],
-      (b) => b.interfaces[0]?.addresses.push({ address: ADDRESS, prefixLength: 24 }),
+      (b) => b.interfaces[0]?.addresses.push({ address: ADDRESS, prefixLength: 24, kind: "floating" }),
     ],
     [["b:", "02:aa", ADDRESS], (b) => (b.claim = "02:aa")],
     [

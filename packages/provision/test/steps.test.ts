@@ -31,6 +31,9 @@ function actsOf(step: Step, cluster: Cluster, keys: string): ((facts: HostFacts)
           units: { ...facts.units, quorate: { isThere: true, isActive: true, isEnabled: true } },
         }),
       ];
+    case "rings":
+    case "restart":
+      throw new Error(`a new cluster needs no step ${step.kind}`);
   }
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { evaluateSpec, freePorts, portsOf } from "../src/index.ts";
-import { SPEC, stockHosts } from "./hosts.ts";
+import { interfaceOf, SPEC, stockHosts } from "./hosts.ts";
 
 const TRIAL = { ...SPEC, address: null, service: null, ports: [] };
 
@@ -8,18 +8,10 @@ const TRIAL = { ...SPEC, address: null, service: null, ports: [] };
 function hostsWithNetworks(names?: string[]) {
   const hosts = stockHosts(names);
   for (const [index, { interfaces }] of [...hosts.values()].entries())
-    for (const [name, address] of [
-      ["storage", `10.9.0.${index + 1}`],
-      ["virbr0", "192.168.122.1"],
-    ] as const)
-      interfaces.unshift({
-        name,
-        mtu: 1500,
-        isUp: true,
-        hasCarrier: true,
-        mac: "",
-        addresses: [{ address, prefixLength: 24 }],
-      });
+    interfaces.unshift(
+      interfaceOf("virbr0", "192.168.122.1/24", { kind: "bridge" }),
+      interfaceOf("storage", `10.9.0.${index + 1}/24`),
+    );
   return hosts;
 }
 

@@ -136,6 +136,11 @@ export function addUp(program: Command, output: Output, setAction: SetAction): v
       "how long a host may be silent before the others take over",
       wholeNumber(102, 600_000),
     )
+    .option(
+      "--rings <network...>",
+      'all networks for heartbeats besides ring 0, such as 10.0.1.0/24, or "none"',
+      collectList,
+    )
     .option("--open-ports", "open closed ports in firewalld or ufw, to the hosts' network")
     .option("--package <file...>", "Quorate's .deb or .rpm file, for hosts that lack it", collectList)
     .option("--dry-run", "show what would be done, and change nothing")

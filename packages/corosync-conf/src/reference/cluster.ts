@@ -133,7 +133,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: "none: `ring0_addr` is needed",
     description:
-      "The node's address on each ring; ring 0 is needed, and all nodes have the same numbers. With `ring0_addr` and `ring2_addr` alone the second ring is called ring 1. A name is looked up in /etc/hosts, never in DNS: failing over must not wait for a name server.",
+      "The node's address on each ring; ring 0 is needed, and all nodes use the same numbers. A node may lack the last rings. With `ring0_addr` and `ring2_addr` alone the second ring is called ring 1. A name is looked up in /etc/hosts, never in DNS: failing over must not wait for a name server.",
     tradeOff: "Addresses say the same on every host; names are only as equal as the hosts files.",
   },
   {

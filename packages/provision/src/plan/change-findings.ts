@@ -59,18 +59,25 @@ export function joinFindings(
     clusterPorts: portsOf(config),
     clusterName: config.clusterName,
     tokenMs: config.tokenMs,
+    rings: null,
     file: null,
   };
   // Only findings about the new host count here. `quorate check` covers the other hosts.
   const findings = findingsOf(spec, new Map([...members, [host, facts]])).filter(
     (finding) => finding.host === host,
   );
-  const [first] = config.nodes;
-  if (listed === undefined && addressesFor(cluster, facts).length !== first?.addresses.length) {
-    const what = `has no address in a network of node ${first?.id} (${first?.addresses.join(", ")})`;
-    findings.push(fatal("ADDRESS_MISSING", what, "Give it an address in each network that all nodes use."));
-  }
-  return findings;
+  const ring = addressesFor(cluster, facts).length;
+  const other = config.nodes.find(({ addresses }) => ring < addresses.length);
+  if (listed !== undefined || other === undefined) return findings;
+  const what = `has no address in the network of ring ${ring}, where node ${other.id} has ${other.addresses[ring]}`;
+  const remedy =
+    "It can join without that ring, but is then cut off sooner than the others: networks.md in the manual";
+  return [
+    ...findings,
+    ring === 0
+      ? fatal("ADDRESS_MISSING", what, "Give it an address in that network.")
+      : { code: "ADDRESS_MISSING", host, what, remedy, isFatal: false },
+  ];
 }
 
 export function leaveFindings(

@@ -5,9 +5,12 @@
 import type { ClusterConfig } from "@quorate/contracts";
 import {
   formatDiagnostic,
+  hostsResolver,
   parseDocument,
   printDocument,
   readClusterConfig,
+  refusalError,
+  revisionDigest,
   setHostKeys,
 } from "@quorate/corosync-conf";
 import { adoptFile } from "./adopt.ts";
@@ -15,6 +18,8 @@ import type { HostFacts } from "./inspect/facts.ts";
 import { findingsOf } from "./preflight.ts";
 import { attachmentsOf } from "./network.ts";
 import { DEFAULT_CLUSTER_PORTS } from "./ports.ts";
+import { changeRings } from "./rings/change.ts";
+import { obstaclesToChange } from "./rings/obstacles.ts";
 import { hasLibvirt, withVmsSection } from "./vm-management.ts";
 import type { Cluster, Finding, Hosts, ClusterSpec } from "./spec.ts";
 
@@ -33,14 +38,41 @@ export function evaluateSpec(spec: ClusterSpec, hosts: Hosts): SpecEvaluation {
   const used = spec.hosts.find(({ name }) => hosts.get(name)?.memory.kind === "used");
   if (used !== undefined) {
     const begun = begunCluster(spec, hosts, used.name);
-    return "cluster" in begun
-      ? { cluster: begun.cluster, findings }
-      : { cluster: null, findings: [...findings, begun] };
+    if (!("cluster" in begun)) return { cluster: null, findings: [...findings, begun] };
+    // The preflight checks count only the named hosts, so they cannot know of a witness or of power devices.
+    const { witness, twoNode } = begun.cluster.config;
+    const hasThirdVote = witness !== undefined || twoNode !== undefined;
+    return withRings(
+      begun.cluster,
+      spec,
+      hosts,
+      findings.filter(({ code }) => !(hasThirdVote && code === "NOT_QUORATE")),
+    );
   }
   const made = spec.file === null ? newCluster(spec, hosts) : adoptFile(spec.file, spec, hosts);
   return Array.isArray(made)
     ? { cluster: null, findings: [...findings, ...made] }
-    : { cluster: withOwnKeys(withVmManagement(made, hosts), hosts), findings };
+    : withRings(withOwnKeys(withVmManagement(made, hosts), hosts), spec, hosts, findings);
+}
+
+function withRings(
+  cluster: Cluster,
+  { rings }: ClusterSpec,
+  hosts: Hosts,
+  earlier: Finding[],
+): SpecEvaluation {
+  if (rings === null) return { cluster, findings: earlier };
+  const { document, config, members, hasBegun } = cluster;
+  const resolveName = hostsResolver(hosts.get(members[0]?.host ?? "")?.hostsFile ?? "");
+  const read = readClusterConfig(document, FILE, { resolveName });
+  if (!read.ok) throw refusalError(read);
+  const { changed, findings: found } = changeRings({ ...read, resolveName, members }, rings, hosts);
+  if (changed?.document === document) return { cluster, findings: [...earlier, ...found] };
+  const obstacles = hasBegun ? obstaclesToChange(cluster, hosts) : [];
+  const findings = [...earlier, ...(obstacles.length > 0 ? obstacles : found)];
+  if (changed === null || obstacles.length > 0) return { cluster: null, findings };
+  const replacing = hasBegun ? { replaces: { digest: revisionDigest(document), config } } : {};
+  return { cluster: { ...cluster, ...changed, ...replacing }, findings };
 }
 
 function withVmManagement(cluster: Cluster, hosts: Hosts): Cluster {
@@ -163,7 +195,10 @@ function configOf(document: string): ClusterConfig {
 function begunCluster(spec: ClusterSpec, hosts: Hosts, first: string): { cluster: Cluster } | Finding {
   const known = hosts.get(first);
   const document = known?.memory.document ?? null;
-  const read = document === null ? null : readClusterConfig(document, FILE);
+  const read =
+    document === null
+      ? null
+      : readClusterConfig(document, FILE, { resolveName: hostsResolver(known?.hostsFile ?? "") });
   const unsafe = (host: string, what: string, remedy: string): Finding => {
     return { code: "UNSAFE", host, what, remedy, isFatal: true };
   };

@@ -1,5 +1,6 @@
 /** A running cluster, as derived from the facts of its hosts. */
 import { type ClusterConfig, COMMON_KEY, compareConfigRefs, type NodeConfig } from "@quorate/contracts";
+import { isInNetwork } from "@quorate/contracts/addresses";
 import {
   type ConfDocument,
   formatDiagnostic,
@@ -7,7 +8,7 @@ import {
   readClusterConfig,
 } from "@quorate/corosync-conf";
 import type { HostFacts } from "./inspect/facts.ts";
-import { attachmentOf } from "./network.ts";
+import { attachmentOf, interfaceWith, networkOf, ownAddresses } from "./network.ts";
 import type { Finding, Hosts } from "./spec.ts";
 
 export interface RunningCluster {
@@ -106,10 +107,38 @@ export function nodeAt({ config }: RunningCluster, facts: HostFacts): NodeConfig
   return config.nodes.find(({ addresses }) => addresses.some((address) => own.includes(address)));
 }
 
-/** Returns the host's address on each ring: the one in the same network as the other nodes. */
+/**
+ * Returns the host's address on each ring: the one in the same network as the other nodes. The list ends at the first
+ * ring that the host is not on, because a node's rings have no gaps.
+ */
 export function addressesFor({ config }: RunningCluster, facts: HostFacts): string[] {
-  const [first] = config.nodes;
-  return (first?.addresses ?? []).flatMap((address) => attachmentOf(facts, address)?.address ?? []);
+  const addresses: string[] = [];
+  for (const { ring } of config.rings) {
+    const others = config.nodes.flatMap((node) => node.addresses[ring] ?? []);
+    const own =
+      ring === 0
+        ? attachmentOf(facts, others[0] ?? "")
+        : ownAddresses(facts, config)
+            .filter(({ address }) => !addresses.includes(address))
+            .find((each) => others.some((other) => isInNetwork(other, networkOf(each))));
+    if (own === null || own === undefined) break;
+    addresses.push(own.address);
+  }
+  return addresses;
+}
+
+/** Returns the hosts whose node runs and has its address on this ring. */
+export function runningOn(
+  ring: number,
+  cluster: RunningCluster,
+  hosts: Hosts,
+): { host: string; address: string }[] {
+  return cluster.config.nodes.flatMap((node) => {
+    const [host, address] = [hostOf(cluster, node, hosts), node.addresses[ring]];
+    const facts = hosts.get(host ?? "");
+    if (host === null || address === undefined || facts === undefined || facts.status === null) return [];
+    return interfaceWith(facts, address) === undefined ? [] : [{ host, address }];
+  });
 }
 
 /** Like `hostOf`, but falls back to the address, which also finds a host that has lost its state. */

@@ -1,5 +1,6 @@
-import { isInNetwork } from "@quorate/contracts/addresses";
-import type { HostFacts, HostInterface } from "./inspect/facts.ts";
+import type { ClusterConfig } from "@quorate/contracts";
+import { isInNetwork, parseSubnet } from "@quorate/contracts/addresses";
+import type { HostFacts, HostInterface, InterfaceAddress } from "./inspect/facts.ts";
 import type { ClusterSpec, Hosts } from "./spec.ts";
 
 /** A host's interface and address in the network of the cluster address. */
@@ -46,6 +47,19 @@ export function attachmentsOf(spec: ClusterSpec, hosts: Hosts): NetworkAttachmen
     if (new Set(chosen.map((each) => each.address)).size === all.length) return chosen;
   }
   return null;
+}
+
+/** Returns the address's network, as in `10.0.9.0/24`. */
+export function networkOf({ address, prefixLength }: InterfaceAddress): string {
+  return parseSubnet(`${address}/${prefixLength}`) ?? "";
+}
+
+/** Returns the addresses that stay with the host, static ones first. */
+export function ownAddresses(host: HostFacts, { clusterIps }: ClusterConfig): InterfaceAddress[] {
+  const own = host.interfaces
+    .flatMap(({ addresses }) => addresses)
+    .filter(({ address }) => !clusterIps.some((ip) => ip.address === address));
+  return ["static", "dynamic"].flatMap((wanted) => own.filter(({ kind }) => kind === wanted));
 }
 
 export function interfaceWith(host: HostFacts, address: string): HostInterface | undefined {

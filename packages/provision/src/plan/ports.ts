@@ -10,9 +10,8 @@ export interface ClusterPorts {
 
 export const DEFAULT_CLUSTER_PORTS: ClusterPorts = { heartbeats: 5405, routes: 5407 };
 
-/** Returns the ports of the first ring. A running node reports problems on the other rings itself. */
-export function portsOf({ rings, routePort }: ClusterConfig): ClusterPorts {
-  return { heartbeats: rings[0]?.mcastport ?? DEFAULT_CLUSTER_PORTS.heartbeats, routes: routePort };
+export function portsOf({ rings, routePort }: ClusterConfig, ring = 0): ClusterPorts {
+  return { heartbeats: rings[ring]?.mcastport ?? DEFAULT_CLUSTER_PORTS.heartbeats, routes: routePort };
 }
 
 /** corosync's eight links take the ports from 5405 on. */

@@ -17,6 +17,8 @@ export interface ClusterSpec {
   clusterPorts: ClusterPorts;
   clusterName: string;
   tokenMs: number | null;
+  /** The networks of the rings beyond ring 0, as in `10.0.9.0/24`. Null leaves the rings as they are. */
+  rings: readonly string[] | null;
   /** An existing configuration to use instead of a generated one. */
   file: GivenFile | null;
 }
@@ -55,4 +57,6 @@ export interface Cluster {
   members: readonly { host: string; node: NodeId; address: string }[];
   /** Whether any host has already run. The cluster's existing configuration and keys then apply. */
   hasBegun: boolean;
+  /** The configuration that is in force, if `document` is to replace it with one that has other rings. */
+  replaces?: { digest: string; config: ClusterConfig };
 }

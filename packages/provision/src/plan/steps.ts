@@ -4,6 +4,7 @@
  */
 import type { NodeId } from "@quorate/contracts";
 import type { HostFacts } from "./inspect/facts.ts";
+import { listensOnlyOnRing0 } from "./rings/bus-listener.ts";
 import type { Cluster, Hosts } from "./spec.ts";
 
 export type Step =
@@ -12,7 +13,11 @@ export type Step =
   | { kind: "key"; host: string; node: NodeId }
   /** Installs the configuration, the common keys and an initial state. All hosts get the same versions of them. */
   | { kind: "prepare"; host: string; node: NodeId }
-  | { kind: "start"; host: string };
+  | { kind: "start"; host: string }
+  /** Changes the rings of a running cluster, provided that its configuration is still `base`. */
+  | { kind: "rings"; host: string; base: string }
+  /** A rolling restart, which a running node needs to accept the bus on its second ring. */
+  | { kind: "restart"; host: string };
 
 /**
  * Returns the steps in batches. The steps of a batch run in parallel, and the batches run in order. No host starts
@@ -27,11 +32,19 @@ export function stepsLeft(cluster: Cluster, hosts: Hosts): Step[][] {
   const isPrepared = cluster.hasBegun || arePreparedAlike(cluster, members);
   const keyless = members.filter(({ node, facts }) => !facts.hostKeys.some((each) => each.node === node));
   const start = members.filter(({ facts }) => !isRunning(facts));
+  const { config, replaces } = cluster;
+  const rings: Step[] =
+    replaces === undefined
+      ? []
+      : members.slice(0, 1).map(({ host }) => ({ kind: "rings", host, base: replaces.digest }));
+  const restart = members.filter(({ node, facts }) => listensOnlyOnRing0(config, node, facts));
   return [
     install.map(({ host }): Step => ({ kind: "install", host })),
     isPrepared ? [] : keyless.map(({ host, node }): Step => ({ kind: "key", host, node })),
     isPrepared ? [] : members.map(({ host, node }): Step => ({ kind: "prepare", host, node })),
     start.map(({ host }): Step => ({ kind: "start", host })),
+    rings,
+    ...restart.map(({ host }): Step[] => [{ kind: "restart", host }]),
   ].filter((steps) => steps.length > 0);
 }
 

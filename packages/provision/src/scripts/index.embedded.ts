@@ -28,6 +28,7 @@ export const setup = {
   init: read("setup/init.sh"),
   makeHostKey: read("setup/make-host-key.sh"),
   prepare: read("setup/prepare.sh"),
+  restartBus: read("setup/restart-bus.sh"),
   revive: read("setup/revive.sh"),
 };
 

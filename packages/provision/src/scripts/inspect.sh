@@ -27,6 +27,10 @@ elif command -v ufw > /dev/null && grep -q '^ENABLED=yes' /etc/ufw/ufw.conf; the
 fi
 part default-route; ip route show default
 part interfaces; ip -json address show
+part interface-kinds
+for kind in bridge openvswitch macvtap tun dummy vxlan geneve gretap; do
+  ip -brief link show type "$kind" | sed "s/[@ ].*/=$kind/"
+done
 part sockets; ss -Hltnup
 part units
 # shellcheck disable=SC2086 # The list is split into one argument for each unit.

@@ -1,14 +1,14 @@
 /** A set of hosts that are inspected and probed concurrently. */
 import { randomUUID } from "node:crypto";
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
-import type { Cluster, Finding, Hosts } from "../plan/spec.ts";
+import type { Finding, Hosts } from "../plan/spec.ts";
 import { FAILURE_MARK } from "../plan/scripts/shell.ts";
 import type { HostFacts, HostInterface } from "../plan/inspect/facts.ts";
 import { interfaceWith } from "../plan/network.ts";
 import { isBeingStarted } from "../plan/steps.ts";
 import { type InspectionOptions, inspectionScript } from "../plan/inspect/script.ts";
 import { newcomerScript, nodeScript, readNewcomer, readNode } from "../plan/probes/join-probe.ts";
-import { portsOf, vmPortsOf } from "../plan/ports.ts";
+import { type ClusterPorts, vmPortsOf } from "../plan/ports.ts";
 import type { Probed } from "../plan/probes/link-findings.ts";
 import { probeScript, readProbe } from "../plan/probes/link-probe.ts";
 import { portFindings, portProbeScript } from "../plan/probes/port-probe.ts";
@@ -67,11 +67,10 @@ export class HostSet {
   async probeJoin(
     newcomer: Endpoint,
     nodes: readonly Endpoint[],
-    config: ClusterConfig,
+    ports: ClusterPorts,
     hosts: Hosts,
   ): Promise<Probed[]> {
     const mark = randomUUID();
-    const ports = portsOf(config);
     const scriptOf = ({ host, address }: Endpoint) => {
       const mtu = interfaceOf(hosts, host, address).mtu;
       return host === newcomer.host
@@ -112,15 +111,13 @@ export class HostSet {
   }
 
   /** Probes the ports between all pairs of hosts at once. */
-  async probe({ members, config }: Cluster, hosts: Hosts): Promise<Probed[]> {
+  async probe(members: readonly Endpoint[], ports: ClusterPorts, hosts: Hosts): Promise<Probed[]> {
     const mark = randomUUID();
     return await Promise.all(
       members.map(async ({ host, address }): Promise<Probed> => {
         const { mtu } = interfaceOf(hosts, host, address);
         const peers = members.flatMap((other) => (other.host === host ? [] : [other.address]));
-        const result = await this.shell(host).run(
-          probeScript(mark, { address, mtu, ports: portsOf(config) }, peers),
-        );
+        const result = await this.shell(host).run(probeScript(mark, { address, mtu, ports }, peers));
         const probe = readProbe(result.stdout, mark);
         if (probe === null) throw scriptError(host, "try the ports of the cluster", result);
         return { host, address, probe };

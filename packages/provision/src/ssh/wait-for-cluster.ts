@@ -43,7 +43,11 @@ function masterIfReady(names: readonly string[], hosts: Hosts, hasAddress: boole
     return status !== null && (hasAddress ? status.holdsAddress : status.leader === status.node);
   });
   const all = names.map((host) => hosts.get(host));
-  const allJoined = all.every((facts) => facts?.status?.members.length === names.length);
+  // The view may have more members than these hosts, such as a witness.
+  const nodes = all.map((facts) => facts?.status?.node ?? 0);
+  const allJoined = all.every((facts) =>
+    nodes.every((node) => facts?.status?.members.includes(node) === true),
+  );
   const isHeard = !hasAddress || all.length === 1 || all.some((facts) => (facts?.claim ?? null) !== null);
   return master !== undefined && allJoined && isHeard ? master : null;
 }

@@ -29,6 +29,10 @@ argument_specs:
       quorate_token_ms:
         type: int
         description: How long a host may be silent. Used when the cluster is created. By default it is measured.
+      quorate_rings:
+        type: list
+        elements: str
+        description: The networks for heartbeats besides ring 0, such as 10.0.1.0/24. Used when the cluster is created.
       quorate_voter:
         type: bool
         default: false

@@ -70,6 +70,7 @@
              + (['--service=' ~ quorate_service] if quorate_service is defined else [])
              + (['--token=' ~ quorate_token_ms] if quorate_token_ms is defined else [])
              + (['--address=' ~ quorate_address] if quorate_address is defined else [])
+             + (['--rings=' ~ (quorate_rings | join(',') or 'none')] if quorate_rings is defined else [])
              + _quorate_port_flags
              + ['--name=' ~ quorate_cluster_name, '--yes'] }}
       become: false

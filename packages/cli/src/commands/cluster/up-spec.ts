@@ -1,6 +1,7 @@
 import { isIP } from "node:net";
 import { loadConfiguration, refuseDangerous } from "@quorate/queries";
 import { QuorateError } from "@quorate/contracts";
+import { parseSubnet } from "@quorate/contracts/addresses";
 import { type GivenFile, portsOf, DEFAULT_CLUSTER_PORTS, type ClusterSpec } from "@quorate/provision";
 import type { PortOptions } from "./open-ports.ts";
 
@@ -12,6 +13,7 @@ export interface UpOptions extends PortOptions {
   voter?: string[];
   name: string;
   token?: number;
+  rings?: string[];
   package?: string[];
 }
 
@@ -19,6 +21,12 @@ export interface UpOptions extends PortOptions {
  * Builds the cluster spec from the arguments. Throws QuorateError USAGE, or the error of an invalid `--config` file.
  */
 export function clusterSpecOf(names: readonly string[], options: UpOptions): ClusterSpec {
+  if (options.config !== undefined && options.rings !== undefined)
+    throw new QuorateError(
+      "USAGE",
+      "--rings cannot be combined with --config.",
+      "Give each node a ring1_addr in the file.",
+    );
   const file = options.config === undefined ? null : givenFile(options.config);
   const typed = options.address ?? file?.config.clusterIps[0]?.address;
   const [, address = "", length] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(typed ?? "") ?? [];
@@ -54,8 +62,23 @@ export function clusterSpecOf(names: readonly string[], options: UpOptions): Clu
     clusterPorts: file === null ? DEFAULT_CLUSTER_PORTS : portsOf(file.config),
     clusterName: options.name,
     tokenMs: options.token ?? null,
+    rings: options.rings === undefined ? null : networksOf(options.rings),
     file,
   };
+}
+
+function networksOf(typed: readonly string[]): string[] {
+  if (typed.join() === "none") return [];
+  const networks = typed.map((text) => {
+    const network = parseSubnet(text);
+    if (network !== undefined) return network;
+    throw new QuorateError(
+      "USAGE",
+      `--rings ${text} is not a network.`,
+      "Name the hosts first. Then give networks with their masks, as in --rings 10.0.1.0/24, or --rings none.",
+    );
+  });
+  return [...new Set(networks)];
 }
 
 function givenFile(name: string): GivenFile {

@@ -7,7 +7,9 @@ import {
   type Hosts,
   type Step,
   type ClusterSpec,
+  describeRings,
   notesText,
+  unusedNetworks,
   portsOf,
 } from "@quorate/provision";
 import { formatTable } from "../../table.ts";
@@ -36,7 +38,7 @@ export function upPlanText({ spec, hosts, cluster, findings, steps, worstMs }: U
         ];
   });
   const table = formatTable([["host", "name", "system", "Quorate", "becomes"], ...rows]);
-  return `\n${table}${notesText(findings)}${cluster === null ? "" : planText(spec, cluster, steps, worstMs)}\n`;
+  return `\n${table}${notesText(findings)}${cluster === null ? "" : planText(spec, cluster, hosts, steps, worstMs)}\n`;
 }
 
 function columns({ hostName, system, version, status }: HostFacts): string[] {
@@ -47,6 +49,7 @@ function columns({ hostName, system, version, status }: HostFacts): string[] {
 function planText(
   spec: ClusterSpec,
   cluster: Cluster,
+  hosts: Hosts,
   steps: readonly Step[][],
   worstMs: number | null,
 ): string {
@@ -55,6 +58,7 @@ function planText(
   const facts = [
     ["Cluster", `${config.clusterName}, ${members.length} nodes, quorum ${config.quorumVotes}`],
     ["Address", ip === undefined ? "none" : `${ip.address}/${ip.prefixLength} on ${ip.device}`],
+    ...ringRows(cluster, hosts),
     ["Ports", `UDP ${portsOf(config).heartbeats} and TCP ${config.routePort}`],
     [
       "Token",
@@ -73,7 +77,9 @@ function planText(
       ? []
       : [["VMs", "management is on; a VM is left alone until you define or adopt it"]]),
   ];
-  const done = steps.flatMap((batch) => (batch[0] === undefined ? [] : [phrase(batch[0].kind, batch, spec)]));
+  const done = steps.flatMap((batch) =>
+    batch[0] === undefined ? [] : [phrase(batch[0].kind, batch, spec, cluster)],
+  );
   const head = hasBegun ? "These hosts are a cluster already." : "";
   const list =
     done.length === 0
@@ -82,7 +88,36 @@ function planText(
   return `\n${head === "" ? "" : `${head}\n`}${formatTable(facts)}\n${list}`;
 }
 
-function phrase(kind: Step["kind"], batch: readonly Step[], spec: ClusterSpec): string {
+function ringRows(cluster: Cluster, hosts: Hosts): string[][] {
+  const rings = describeRings(cluster, hosts).map(({ ring, network, devices, guestDevices }) => {
+    const guests = guestDevices.length === 0 ? "" : `; guests on ${guestDevices.join(", ")} share its cable`;
+    return [
+      `Ring ${ring}`,
+      network === null
+        ? "none of these hosts has its address"
+        : `${network} on ${devices.join(", ")}${guests}`,
+    ];
+  });
+  const unused = unusedNetworks(cluster, hosts).map(({ network, drawback }) => [
+    "Unused",
+    drawback === null ? network : `${network}: ${drawback}`,
+  ]);
+  return [...rings, ...unused];
+}
+
+function ringChangeText({ config, replaces }: Cluster): string {
+  const addressesOf = (each: Cluster["config"] | undefined) =>
+    each?.nodes.flatMap(({ addresses }) => addresses) ?? [];
+  const [before, after] = [addressesOf(replaces?.config), addressesOf(config)];
+  const removed = before.filter((address) => !after.includes(address));
+  const added = after.filter((address) => !before.includes(address));
+  return [
+    ...(removed.length === 0 ? [] : [`remove ${removed.join(", ")} from the node list`]),
+    ...(added.length === 0 ? [] : [`add ${added.join(", ")} to the node list`]),
+  ].join(", and ");
+}
+
+function phrase(kind: Step["kind"], batch: readonly Step[], spec: ClusterSpec, cluster: Cluster): string {
   const on = batch.map(({ host }) => host).join(", ");
   switch (kind) {
     case "install":
@@ -93,6 +128,10 @@ function phrase(kind: Step["kind"], batch: readonly Step[], spec: ClusterSpec): 
       return `write /etc/quorate (new keys, the same configuration) and the first state on ${on}`;
     case "start":
       return `enable and start Quorate on ${on}${spec.service === null ? "" : `; from then on Quorate starts and stops ${spec.service}`}`;
+    case "rings":
+      return ringChangeText(cluster);
+    case "restart":
+      return `replace the processes on ${on} one at a time, so that it accepts the bus on every ring; master and VMs stay`;
   }
 }
 

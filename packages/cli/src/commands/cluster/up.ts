@@ -1,13 +1,13 @@
 import {
-  suggestedToken,
+  applyScript,
   type Cluster,
   type Hosts,
   freePorts,
   reportLate,
   evaluateSpec,
-  linkFindings,
+  describeRings,
   ownKeyScript,
-  portsOf,
+  restartBusScript,
   prepareScript,
   type Step,
   startScript,
@@ -31,6 +31,7 @@ import { existingVms, existingVmsText } from "./existing-vms.ts";
 import { offerPorts, openingText, openPorts } from "./open-ports.ts";
 import { installAndTest, testInstalled } from "./test-new-hosts.ts";
 import { type HostProblem, problemsOn, problemsText, upPlanText } from "./up-text.ts";
+import { probeHosts } from "./up-probes.ts";
 import { type UpOptions, clusterSpecOf } from "./up-spec.ts";
 
 const STEP_LABELS: StepLabels<Step["kind"]> = {
@@ -42,7 +43,16 @@ const STEP_LABELS: StepLabels<Step["kind"]> = {
     failed: "write its configuration",
   },
   start: { begin: "Starting Quorate", done: "runs", failed: "start Quorate" },
+  rings: { begin: "Changing the rings", done: "the node list has the new rings", failed: "change the rings" },
+  restart: {
+    begin: "Replacing a node's processes",
+    done: "accepts the bus on every ring",
+    failed: "replace its processes",
+  },
 };
+
+/** A step is repeated if its host has changed meanwhile. */
+const SPARE_BATCHES = 12;
 
 /** Creates a cluster from the hosts, or continues an interrupted attempt. */
 export async function bringUp(
@@ -72,7 +82,7 @@ export async function bringUp(
       options.package ?? [],
       installSteps.map(({ host }) => hosts.get(host)),
     );
-    const planned = { cluster: clusterJson(cluster), findings, steps: steps.flat(), opening };
+    const planned = { cluster: clusterJson(cluster, hosts), findings, steps: steps.flat(), opening };
     if (options.dryRun === true) {
       const vms = await existingVms(set, hosts);
       return { json: { ...planned, vms }, text: `${existingVmsText(vms)}Nothing was done (--dry-run).\n` };
@@ -82,7 +92,7 @@ export async function bringUp(
     if (opening.length > 0) {
       progress("Opening the ports, and testing them again…");
       await openPorts(opening, set, hosts, cluster.config);
-      const { closed, tokenMs } = await probe(cluster, hosts, set);
+      const { closed, tokenMs } = await probeHosts(measured, cluster, hosts, set);
       reportLate(closed, progress);
       if (
         spec.tokenMs === null &&
@@ -99,6 +109,7 @@ export async function bringUp(
       next,
       inspect: () => set.inspectQuickly(),
       labels: STEP_LABELS,
+      maxBatches: steps.length + SPARE_BATCHES,
       progress,
     });
     await storeSshNames(set, done, cluster.members, progress);
@@ -113,7 +124,7 @@ export async function bringUp(
     return {
       json: {
         ...planned,
-        cluster: clusterJson(evaluateSpec(measured, hosts).cluster ?? cluster),
+        cluster: clusterJson(evaluateSpec(measured, hosts).cluster ?? cluster, hosts),
         master,
         seconds: took,
         degraded,
@@ -123,10 +134,7 @@ export async function bringUp(
   });
 }
 
-/**
- * Plans the steps. New hosts first probe each other, to find blocked ports and to measure the delays that determine the
- * token.
- */
+/** Plans the steps, once the hosts have probed each other. */
 async function planFor(
   spec: ClusterSpec,
   hosts: Hosts,
@@ -136,7 +144,7 @@ async function planFor(
   const { cluster, findings } = evaluateSpec(spec, hosts);
   if (cluster === null) return { spec, cluster, findings, steps: [], opening: [], worstMs: null };
   if (hosts.size > 1) print("The hosts test their connections to each other; this takes some seconds…\n");
-  const { closed, tokenMs, worstMs } = await probe(cluster, hosts, set);
+  const { closed, tokenMs, worstMs } = await probeHosts(spec, cluster, hosts, set);
   const offer = offerPorts(closed, hosts, options);
   const all = [
     ...findings,
@@ -147,16 +155,6 @@ async function planFor(
   const planned = all.some(({ isFatal }) => isFatal) ? null : evaluateSpec(measured, hosts).cluster;
   const steps = planned === null ? [] : stepsLeft(planned, hosts);
   return { spec: measured, cluster: planned, findings: all, steps, opening: offer.opening, worstMs };
-}
-
-async function probe(cluster: Cluster, hosts: Hosts, set: HostSet) {
-  const forVms = await set.probeVmPorts(cluster.members, cluster.config, hosts);
-  if (cluster.hasBegun || hosts.size === 1) return { closed: forVms, tokenMs: null, worstMs: null };
-  const probed = await set.probe(cluster, hosts);
-  return {
-    closed: [...linkFindings(probed, portsOf(cluster.config)), ...forVms],
-    ...suggestedToken(probed, [...hosts.values()]),
-  };
 }
 
 function nextBatch(
@@ -186,18 +184,24 @@ function nextBatch(
           );
         case "start":
           return await shell.run(startScript(hosts.get(step.host)?.keys ?? ""));
+        case "rings":
+          return await shell.run(applyScript({ ...step, document: cluster.document }));
+        case "restart":
+          return await shell.run(restartBusScript(cluster.config));
       }
     },
   };
 }
 
-function clusterJson({ config, members, hasBegun }: Cluster) {
+function clusterJson(cluster: Cluster, hosts: Hosts) {
+  const { config, members, hasBegun } = cluster;
   return {
     name: config.clusterName,
     addresses: config.clusterIps.map(({ address }) => address),
     tokenMs: config.tokenMs,
     managesVms: config.machines !== undefined,
     nodes: members.map(({ host, node, address }) => ({ id: node, host, address })),
+    rings: describeRings(cluster, hosts),
     existed: hasBegun,
   };
 }

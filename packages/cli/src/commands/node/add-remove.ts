@@ -11,7 +11,6 @@ import {
   type ChangeStep,
   CLEAR_SCRIPT,
   type Finding,
-  hostOf,
   type Hosts,
   reportLate,
   linkFindings,
@@ -26,6 +25,7 @@ import {
   rotateKeysScript,
   reviveScript,
   type RunningCluster,
+  runningOn,
   type SecretFile,
   startScript,
   STOP_SCRIPT,
@@ -184,18 +184,20 @@ async function tryPorts(
 ): Promise<Finding[]> {
   const facts = join === null ? undefined : hosts.get(join.name);
   if (join === null || facts === undefined || facts.units["quorate"]?.isActive === true) return [];
-  const [address = ""] = addressesFor(cluster, facts);
-  const nodes = cluster.config.nodes.flatMap((node) => {
-    const host = hostOf(cluster, node, hosts);
-    const isRunning = host !== null && host !== join.name && hosts.get(host)?.status !== null;
-    return isRunning ? [{ host, address: node.addresses[0] ?? "" }] : [];
-  });
+  const { config } = cluster;
   print(`${join.name} and the nodes test their connections; this takes some seconds…\n`);
-  const probed = await set.probeJoin({ host: join.name, address }, nodes, cluster.config, hosts);
-  return [
-    ...linkFindings(probed, portsOf(cluster.config)),
-    ...(await set.probeVmPorts(probed, cluster.config, hosts)),
-  ];
+  const findings: Finding[] = [];
+  // The rings take turns, because a node counts the datagrams of all rings together.
+  for (const [ring, address] of addressesFor(cluster, facts).entries()) {
+    const nodes = runningOn(ring, cluster, hosts).filter(({ host }) => host !== join.name);
+    if (ring > 0 && nodes.length === 0) continue;
+    const probed = await set.probeJoin({ host: join.name, address }, nodes, portsOf(config, ring), hosts);
+    const closed = linkFindings(probed, portsOf(config, ring), ring);
+    if (ring === 0) findings.push(...closed, ...(await set.probeVmPorts(probed, config, hosts)));
+    // The host can join by ring 0, and `quorate status` reports another ring until it works.
+    else findings.push(...closed.map((finding) => ({ ...finding, isFatal: false })));
+  }
+  return findings;
 }
 
 /**

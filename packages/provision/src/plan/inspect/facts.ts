@@ -1,15 +1,29 @@
 /** The facts that are gathered by inspecting a host. Everything else in this package is decided from them. */
 import type { ConfigRef, Family, FeatureInUse, FencingNote, NodeId } from "@quorate/contracts";
 
+export interface InterfaceAddress {
+  address: string;
+  prefixLength: number;
+  /**
+   * A dynamic address expires, like one from DHCP or a router's advertisement. A floating one looks like those that
+   * keepalived and Pacemaker move: it is a further address in its network, or has no network.
+   */
+  kind: "static" | "dynamic" | "floating";
+}
+
 export interface HostInterface {
   name: string;
+  /** "virtual" has no cable of its own: a tunnel, a tap or a dummy. Network cards, bonds and VLANs are "plain". */
+  kind: "plain" | "bridge" | "openvswitch" | "macvtap" | "virtual";
+  /** The interfaces that it sends through: the ports of a bridge or a bond, or the parent of a VLAN. */
+  lower: string[];
   mtu: number;
   isUp: boolean;
   /** Whether the cable, or a port of the bridge, has a link. */
   hasCarrier: boolean;
   mac: string;
   /** Only addresses of global scope, not link-local or host-local ones. */
-  addresses: { address: string; prefixLength: number }[];
+  addresses: InterfaceAddress[];
 }
 
 export interface Listener {

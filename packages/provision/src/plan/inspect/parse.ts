@@ -11,17 +11,8 @@ import {
 import { decodeText } from "@quorate/corosync-conf";
 import { z } from "zod";
 import type { ClusterStatus, HostFacts, Listener, NodeState, Unit } from "./facts.ts";
+import { InterfacesSchema, readInterfaces } from "./interfaces.ts";
 import { readSshNames } from "../ssh-names.ts";
-
-const InterfacesSchema = z.array(
-  z.object({
-    ifname: z.string(),
-    mtu: z.number(),
-    flags: z.array(z.string()),
-    address: z.string().optional(),
-    addr_info: z.array(z.object({ local: z.string().optional(), prefixlen: z.number(), scope: z.string() })),
-  }),
-);
 
 const RENEWAL_GUARANTEES = ["real-time scheduling", "protected memory", "extension thread"];
 
@@ -85,16 +76,10 @@ export function readInspection(output: string, mark: string, nowMs: number): Hos
     firewall: z.enum(["firewalld", "ufw"]).safeParse(part("firewall")).data ?? null,
     defaultDevice: / dev (\S+)/.exec(part("default-route"))?.[1] ?? null,
     clockAheadMs: Number(part("clock")) - nowMs,
-    interfaces: (readJson(InterfacesSchema, part("interfaces")) ?? []).map((each) => ({
-      name: each.ifname,
-      mtu: each.mtu,
-      isUp: each.flags.includes("UP"),
-      hasCarrier: each.flags.includes("LOWER_UP"),
-      mac: each.address ?? "",
-      addresses: each.addr_info
-        .filter(({ local, scope }) => local !== undefined && scope === "global")
-        .map(({ local = "", prefixlen }) => ({ address: local, prefixLength: prefixlen })),
-    })),
+    interfaces: readInterfaces(
+      readJson(InterfacesSchema, part("interfaces")) ?? [],
+      keyValues(part("interface-kinds")),
+    ),
     listeners: part("sockets").split("\n").flatMap(readSocket),
     units: readUnits(part("units")),
     freeKb: Object.fromEntries(

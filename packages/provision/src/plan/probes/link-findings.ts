@@ -15,11 +15,15 @@ export interface Probed {
   probe: Probe;
 }
 
-/** Checks each direction separately, because a firewall may block only one. */
-export function linkFindings(probed: readonly Probed[], ports: ClusterPorts): Finding[] {
+/**
+ * Checks each direction separately, because a firewall may block only one. Beyond ring 0, a finding names the peer's
+ * address too, which tells the network.
+ */
+export function linkFindings(probed: readonly Probed[], ports: ClusterPorts, ring = 0): Finding[] {
   return probed.flatMap(({ host, probe }) =>
     probe.peers.flatMap((peer): Finding[] => {
       const from = probed.find(({ address }) => address === peer.address)?.host ?? peer.address;
+      const where = ring === 0 ? from : `${from} (${peer.address})`;
       const blocked = (what: string, port: string, closedOn: string): Finding => ({
         closedOn,
         code: "HOST_UNREACHABLE",
@@ -33,12 +37,12 @@ export function linkFindings(probed: readonly Probed[], ports: ClusterPorts): Fi
       const closed = [
         ...(peer.isHeard
           ? []
-          : [blocked(`receives nothing from ${from} on ${heartbeats}`, heartbeats, host)]),
-        ...(peer.connects ? [] : [blocked(`cannot connect to ${from} on ${routes}`, routes, from)]),
+          : [blocked(`receives nothing from ${where} on ${heartbeats}`, heartbeats, host)]),
+        ...(peer.connects ? [] : [blocked(`cannot connect to ${where} on ${routes}`, routes, from)]),
       ];
       if (closed.length > 0 || peer.isHeardFull) return closed;
       const remedy = "Give all hosts, bridges and switches of that network the same MTU.";
-      const what = `receives only small frames from ${from}, no full-sized ones`;
+      const what = `receives only small frames from ${where}, no full-sized ones`;
       return [{ code: "HOST_UNREACHABLE", host, what, remedy, isFatal: true }];
     }),
   );

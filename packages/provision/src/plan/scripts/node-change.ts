@@ -5,20 +5,22 @@ import { common, nodeChange } from "../../scripts/index.embedded.ts";
 import { lockedScript, shellScript } from "./shell.ts";
 import { fileArguments, type SecretFile } from "./steps.ts";
 
-interface Application {
-  kind: "list" | "unlist" | "vote";
-  node: NodeId;
+type Application = ({ kind: "list" | "unlist" | "vote"; node: NodeId } | { kind: "rings" }) & {
   base: string;
   document: string;
-}
+};
 
 /**
  * Applies a config revision that was derived from `base`. It retries for a while, because the change is refused until a
  * node is fenced or an earlier change has finished.
  */
-export function applyScript({ kind, node, base, document }: Application): string {
+export function applyScript(step: Application): string {
+  const { base, document } = step;
   // The file name appears in the reason that is recorded for the new revision.
-  const file = `${{ list: "add", unlist: "remove", vote: "vote-of" }[kind]}-node-${node}.conf`;
+  const file =
+    step.kind === "rings"
+      ? "rings.conf"
+      : `${{ list: "add", unlist: "remove", vote: "vote-of" }[step.kind]}-node-${step.node}.conf`;
   const revision = Buffer.from(encodeText(document)).toString("base64");
   return lockedScript([nodeChange.applyRevision], { base, file, revision });
 }

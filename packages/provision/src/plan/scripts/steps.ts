@@ -2,7 +2,7 @@
  * The shell script of each setup step. Each script takes the host's lock and checks its preconditions again, because an
  * earlier attempt with a broken connection, or another operator, may still be working on the host.
  */
-import type { NodeId } from "@quorate/contracts";
+import type { ClusterConfig, NodeId } from "@quorate/contracts";
 import { encodeText } from "@quorate/corosync-conf";
 import { common, setup } from "../../scripts/index.embedded.ts";
 import { lockedScript } from "./shell.ts";
@@ -66,4 +66,9 @@ function preparationScript({ node, document, keys, service }: Preparation, lastP
 /** `keys` is the digest of the other hosts' keys. It is checked because a concurrent setup may have changed them. */
 export function startScript(keys: string): string {
   return lockedScript([common.keysDigest, setup.firstStart], { keys });
+}
+
+/** Gives a running node a rolling restart, after which its bus listens on every ring. */
+export function restartBusScript({ routePort }: ClusterConfig): string {
+  return lockedScript([setup.restartBus], { port: routePort });
 }
