@@ -2,6 +2,7 @@ import { execFile } from "node:child_process";
 import { createServer } from "node:net";
 import { promisify } from "node:util";
 import { printDocument, readClusterConfig } from "@quorate/corosync-conf";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import {
   connectProbeScript,
@@ -13,7 +14,7 @@ import {
   readVmPlan,
 } from "../src/index.ts";
 import type { HostFacts } from "../src/plan/inspect/facts.ts";
-import { runningHosts } from "./hosts.ts";
+import { runningHosts, withInterface, withRings } from "./hosts.ts";
 
 type Checked = Parameters<typeof checkCluster>[0];
 
@@ -30,10 +31,17 @@ kyLjZ9gJ
 -----END CERTIFICATE-----
 `;
 
-/** Returns the input of the check for a three-host cluster after `change`. */
+const onTwoNetworks = (names?: string[]) => withInterface(runningHosts(), ["eth1", "10.1.0.#/24"], names);
+const onTwoRings = (names?: string[]) => withRings(onTwoNetworks(names), ["10.1.0.0/24"]);
+
+/** Returns the input of the check for a three-host cluster with two rings after `change`. */
 function checkedAfter(change: (hosts: Map<string, HostFacts>) => void = () => undefined): Checked {
-  const hosts = runningHosts();
+  const hosts = onTwoRings();
   change(hosts);
+  return checkedOn(hosts);
+}
+
+function checkedOn(hosts: Map<string, HostFacts>): Checked {
   const cluster = clusterOf(hosts);
   if ("isFatal" in cluster) throw new Error(cluster.what);
   const members = cluster.config.nodes.map((node): Member => {
@@ -206,6 +214,46 @@ describe("the check of a running cluster", () => {
     expect(checkCluster({ ...checkedAfter(), plans })).toMatchObject([
       { host: "a", what: expect.stringMatching(/^has web, .*If this host failed.*Its disk lies there/) },
     ]);
+  });
+});
+
+describe("the check's advice on rings", () => {
+  const up = (rings: string) => new RegExp(`: quorate up a b c --rings ${rings}$`);
+  const listeners = [{ protocol: "tcp" as const, address: "10.0.0.2", port: 5407, program: "nats-server" }];
+  const notRestarted = onTwoRings();
+  edited("b", () => ({ listeners }))(notRestarted);
+
+  it.each<[string, Map<string, HostFacts>, string | null, RegExp]>([
+    ["one network", runningHosts(), null, /networks\.md/],
+    ["an unused network", onTwoNetworks(), null, up("10.1.0.0/24")],
+    [
+      "a third network",
+      withInterface(onTwoRings(), ["eth2", "10.2.0.#/24"]),
+      null,
+      up("10.1.0.0/24 10.2.0.0/24"),
+    ],
+    ["a host with only ring 0", onTwoRings(["a", "b"]), "c", up("10.1.0.0/24")],
+    ["a bus that listens only on ring 0", notRestarted, "b", /systemctl restart quorate$/],
+  ])("is one note for %s", (_, hosts, host, remedy) => {
+    expect(checkCluster(checkedOn(hosts))).toMatchObject([
+      { host, remedy: expect.stringMatching(remedy), isFatal: false },
+    ]);
+  });
+
+  it("says what the reboot of the only switch does", () => {
+    expect(checkCluster(checkedOn(runningHosts()))[0]?.what).toMatch(
+      mentioning("switch", "quorum", "address"),
+    );
+  });
+
+  it("gives no command while a host could not be checked", () => {
+    const hosts = onTwoNetworks();
+    hosts.delete("c");
+    expect(
+      checkCluster(checkedOn(hosts))
+        .map(({ remedy }) => remedy)
+        .join(),
+    ).not.toContain("--rings");
   });
 });
 

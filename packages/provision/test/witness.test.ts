@@ -27,7 +27,9 @@ function found(hosts: Map<string, HostFacts>): string[] {
     const [host, facts] = [...hosts].find(([, { nodeEnv }]) => nodeEnv === node.id) ?? ["", null];
     return { node, host, facts, problem: null };
   });
-  return checkCluster({ cluster, members, calls: new Map(), plans: [] }).map(({ remedy }) => remedy);
+  const findings = checkCluster({ cluster, members, calls: new Map(), plans: [] });
+  // These hosts have only one network, which is a note of its own.
+  return findings.map(({ remedy }) => remedy).filter((remedy) => !remedy.includes("networks.md"));
 }
 
 describe("two hosts and a witness", () => {

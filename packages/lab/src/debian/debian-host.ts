@@ -66,6 +66,17 @@ export class DebianHost extends ShellHost {
     return `/proc/${this.#init.pid}/root${file}`;
   }
 
+  /** Gives the running host a further network card, which is lost at its next boot. Its cable leads to `bridge`, or nowhere. */
+  async plug(device: string, bridge: string | null): Promise<void> {
+    invariant(this.#init !== null, "only a host that runs gets a network card");
+    const port = `${this.#plan.port.name}-${device}`;
+    await ipBatch(this.#resources.holder.pid, [
+      `link add ${port} type veth peer name ${device} netns ${this.#init.pid}`,
+      `link set ${port} ${bridge === null ? "" : `master ${bridge}`} up`,
+    ]);
+    await this.run(`ip link set ${device} up`);
+  }
+
   /** Powers the host on, and resolves when systemd has finished starting. */
   async boot(): Promise<void> {
     invariant(this.#init === null, "a host that runs is not switched on");

@@ -5,6 +5,7 @@ import { hasLibvirt } from "../vm-management.ts";
 import { findCertificates, findConsoleCertificates } from "./certificates.ts";
 import { type AddFinding, findHost, type InspectedHost } from "./host.ts";
 import { suggestedToken, slackMs } from "../probes/link-findings.ts";
+import { findRings } from "./rings.ts";
 import type { VmPlan } from "./vm-plan.ts";
 import { hasLostKey, type Member, type RunningCluster } from "../members.ts";
 import type { Finding } from "../spec.ts";
@@ -72,6 +73,7 @@ export function checkCluster(checked: Checked): Finding[] {
   findDegraded(inspected, fault);
   findVotes(cluster, members, inspected, fault, note);
   findCalls(checked, inspected, fault, note);
+  findRings(cluster.config, inspected, note);
   findDifferences(inspected, fault, note);
   if (inspected.length === members.length) findClaim(cluster, inspected, fault);
   const [{ machines }, withLibvirt] = [cluster.config, inspected.find(({ facts }) => hasLibvirt(facts))];
