@@ -23,9 +23,8 @@ export function toneOfNode({ state }: NodeLine): Tone {
 export function fenceText(fence: "yes" | "pending", lines: readonly Pick<VmLine, "vm" | "state">[]): string {
   if (fence === "pending") return "Not fenced yet: it may still run VMs.";
   const unknown = lines.filter(({ state }) => state === "unknown").map(({ vm }) => vm);
-  const fenced = "Fenced: its lease has expired, and its gates are closed.";
-  if (unknown.length === 0) return fenced;
-  return `${fenced} ${unknown.length > 3 ? `${unknown.length} VMs` : unknown.join(", ")} may still run there.`;
+  if (unknown.length === 0) return "Fenced: its lease has expired, and its gates are closed.";
+  return `Fenced: its lease has expired. ${unknown.length > 3 ? `${unknown.length} VMs` : unknown.join(", ")} may still run there.`;
 }
 
 export function gib(mib: number): string {

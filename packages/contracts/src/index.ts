@@ -38,6 +38,7 @@ export * from "./vm/fence-test.ts";
 export * from "./vm/filter.ts";
 export * from "./vm/firmware.ts";
 export * from "./vm/health.ts";
+export * from "./vm/lease-grace.ts";
 export * from "./vm/leftovers.ts";
 export * from "./vm/offers.ts";
 export * from "./vm/rules.ts";

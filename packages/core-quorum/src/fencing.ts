@@ -1,4 +1,4 @@
-import { type VoterState, compareViews, type NodeId, type Reason } from "@quorate/contracts";
+import { type VoterState, compareViews, isSameJson, type NodeId, type Reason } from "@quorate/contracts";
 import { quorumValue } from "./quorum.ts";
 import {
   absentNodes,
@@ -44,6 +44,7 @@ export function collectFenceReports(state: QuorumState, voterState: VoterState, 
  */
 export function evaluateFences(state: QuorumState, nowUs: number): Reason[] {
   const { durable } = state;
+  noteElectorate(state, nowUs);
   if (state.wonTerm !== durable.term) {
     if (state.fencing.size > 0) state.fencing = new Map();
     return [];
@@ -64,16 +65,28 @@ export function evaluateFences(state: QuorumState, nowUs: number): Reason[] {
     });
     const fenceUs = lastGrantUs + promiseTiming(state).fenceUs;
     if (!fencing.ownReport && nowUs < fenceUs) continue;
-    changeFencing(state, node, { fencedAtUs: nowUs });
+    const leaseEndUs = Math.min(fenceUs, nowUs + promiseTiming(state).fenceUs);
+    // A change of votes ends only when the leases of the old quorum have, but that may have been just now.
+    changeFencing(state, node, {
+      fencedAtUs: nowUs,
+      leaseEndUs: Math.max(state.electorate.sinceUs, leaseEndUs),
+    });
     reasons.push({
       code: "NODE_FENCED",
       message: fencing.ownReport
-        ? `Node ${node} is fenced: it confirmed its removal and has stopped serving.`
+        ? `Node ${node} is fenced: it confirmed its removal and has given up its lease.`
         : `Node ${node} is fenced: its lease has expired.`,
       facts: { node, ownReport: fencing.ownReport },
     });
   }
   return reasons;
+}
+
+function noteElectorate(state: QuorumState, nowUs: number): void {
+  const { voters, jointWith } = state.durable;
+  if (voters === state.electorate.voters && jointWith === state.electorate.jointWith) return;
+  const isSame = isSameJson([voters, jointWith], [state.electorate.voters, state.electorate.jointWith]);
+  state.electorate = { voters, jointWith, sinceUs: isSame ? state.electorate.sinceUs : nowUs };
 }
 
 /** How long the core may sleep: one heartbeat while a verdict is pending, otherwise indefinitely. */

@@ -66,7 +66,17 @@ export function renewLeases(state: QuorumState): void {
   });
   if (endUs <= state.nodeLeaseEndUs) return;
   state.nodeLeaseEndUs = endUs;
+  noteQuorum(state, endUs - leaseTiming(state).leaseUs);
   if (grantsSelf) state.lastOwnGrantUs = state.lastNameUs;
+}
+
+/** An election takes two tokens at most, unless the vote is split. */
+const ELECTION_TOKENS = 2;
+
+function noteQuorum(state: QuorumState, atUs: number): void {
+  if (atUs - state.quorateAtUs > ELECTION_TOKENS * leaseTiming(state).tokenUs)
+    state.outage = { fromUs: state.quorateAtUs, untilUs: atUs };
+  state.quorateAtUs = Math.max(state.quorateAtUs, atUs);
 }
 
 /**

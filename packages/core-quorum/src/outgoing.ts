@@ -266,6 +266,7 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
         node,
         verdict: fencing?.fencedAtUs == null ? ("pending" as const) : ("yes" as const),
         atUs: fencing?.fencedAtUs ?? null,
+        ...(fencing?.leaseEndUs !== undefined && { leaseEndUs: fencing.leaseEndUs }),
         ...absenceOf(state, node),
       };
     }),
@@ -283,6 +284,7 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
     problems: problems(state, nowUs),
     reason: roleReason(state, nowUs),
   };
+  if (state.wonTerm === durable.term && state.outage !== undefined) message.outage = state.outage;
   const unhealthy = unhealthyHosts(state);
   if (unhealthy.length > 0) message.unwell = unhealthy;
   const witness = durable.voters.nodes.find((node) => node.isWitness === true);

@@ -2,7 +2,7 @@
 import type { NodeId, QuorumMessage, View } from "@quorate/contracts";
 import type { QuorumState } from "./state.ts";
 
-type Absence = Pick<QuorumMessage["fences"][number], "heardAtUs" | "gone" | "removedInTerm">;
+type Absence = Pick<QuorumMessage["fences"][number], "heardAtUs" | "gone" | "isOff" | "removedInTerm">;
 
 /**
  * Records the nodes that a view removes, before it is adopted. Every node does so, because any may be the next master.
@@ -25,6 +25,12 @@ export function absenceOf(state: QuorumState, node: NodeId): Absence {
   if (removal?.heardAtUs != null) absence.heardAtUs = removal.heardAtUs;
   if (removal?.ownTerm === state.durable.term) absence.removedInTerm = true;
   if (isGone(state, node, removal?.bootId ?? null)) absence.gone = true;
+  if (
+    state.isOtherPoweredOff === true &&
+    state.durable.other?.node === node &&
+    state.durable.other.is === "off"
+  )
+    absence.isOff = true;
   return absence;
 }
 

@@ -61,6 +61,8 @@ export type Candidacy = {
 export type Fencing = {
   readonly reports: ReadonlyMap<NodeId, number>;
   readonly fencedAtUs: number | null;
+  /** With `fencedAtUs`. It is earlier if the verdict came late, and may be later if it rests on the node's own report. */
+  readonly leaseEndUs?: number;
   readonly ownReport: boolean;
 };
 
@@ -99,6 +101,11 @@ export type QuorumState = {
   wonTerm: number | null;
   masterLeaseEndUs: number;
   nodeLeaseEndUs: number;
+  /** When this node built the newest voter state that a quorum has granted, or else when the process started. */
+  quorateAtUs: number;
+  outage?: QuorumMessage["outage"];
+  /** Since when these have been the only quorums. Grants by earlier ones are not in the adopters' reports. */
+  electorate: Pick<EvaluatorState, "voters" | "jointWith"> & { readonly sinceUs: number };
   preVote: Candidacy | null;
   preVoteFor: { node: NodeId; term: number } | null;
   candidacy: Candidacy | null;
@@ -121,6 +128,8 @@ export type QuorumState = {
    * a grant from this one, so fencing it counts from this instant.
    */
   otherStoppedAtUs: number;
+  /** The other host counts as `off` because its power device has told this process so. */
+  isOtherPoweredOff?: boolean;
   report: ReportMessage | null;
   /** The revision that the config-distributor last reported on its disk. Null until the first report. */
   configStoreRef: ConfigRef | null;
@@ -307,6 +316,8 @@ export function startQuorum(
     },
     bootId: start.bootId,
     startedAtUs: start.nowUs,
+    quorateAtUs: start.nowUs,
+    electorate: { voters: durable.voters, jointWith: durable.jointWith, sinceUs: start.nowUs },
     silentUntilUs: newBoot || durable.amnesic ? start.nowUs + timing.promiseUs : start.nowUs,
     resuming: !newBoot && ownTerm,
     peers: new Map(),

@@ -29,18 +29,19 @@ export function otherHostField({ durable, headStartUs }: QuorumState): OtherHost
 export function hearOther(state: QuorumState, voterState: VoterState, nowUs: number): Reason | null {
   const { durable } = state;
   const { node } = voterState;
-  if (otherHostOf(durable.voters, durable.node) !== node || !mayPromise(state)) return null;
+  if (otherHostOf(durable.voters, durable.node) !== node) return null;
+  state.isOtherPoweredOff = false;
+  if (!mayPromise(state)) return null;
   if (durable.amnesic || state.leaving) return null;
   // A voter state that does not echo this process may date from before this node was proved off.
   const heard = voterState.echoes.find((echo) => echo.node === durable.node)?.received;
   if (heard?.bootId !== state.bootId || heard.atUs < state.startedAtUs) return null;
   const known = durable.other?.node === node ? durable.other.is : "unknown";
   if (known === "met") {
-    // An amnesic node starts with a silence longer than any lease, so it holds nothing by now. It also has no vote.
-    if (voterState.amnesic) return decideAlone(state, node, "has lost its stored votes");
-    if (!voterState.leaving || voterState.other !== "unknown") return null;
+    // An amnesic node has no vote. Its VMs' lease grace may have begun just now, like that of a stopped host.
+    if (!voterState.amnesic && (!voterState.leaving || voterState.other !== "unknown")) return null;
     state.otherStoppedAtUs = nowUs;
-    return decideAlone(state, node, "was stopped");
+    return decideAlone(state, node, voterState.amnesic ? "has lost its stored votes" : "was stopped");
   }
   if (voterState.leaving || voterState.amnesic) return null;
   if (known === "off") return countOtherAgain(state, voterState);
@@ -104,6 +105,7 @@ export function takeProof(state: QuorumState, { provedOff }: ReportMessage): Rea
   if (durable.other?.is !== "met" || durable.other.node !== provedOff.node) return null;
   const heardAtUs = state.peers.get(provedOff.node)?.receivedAtUs ?? 0;
   if (provedOff.askedAtUs <= Math.max(heardAtUs, state.startedAtUs)) return null;
+  state.isOtherPoweredOff = true;
   return decideAlone(state, provedOff.node, "is off, as its power device reports");
 }
 

@@ -262,9 +262,13 @@ export function isClean(state: QuorumState): boolean {
   );
 }
 
-/** How long a node must be joined before it returns: one token, doubled for each removal that soon followed another. */
+/**
+ * How long a node must be joined before it returns: one token, doubled for each removal that soon followed another. It is
+ * not doubled while the node's VMs run on, because they would be paused and still not move.
+ */
 function readmissionDelayUs(state: QuorumState, node: NodeId, nowUs: number): number {
   const { tokenUs } = promiseTiming(state);
+  if (state.report?.runningOn?.includes(node) === true) return tokenUs;
   const flap = state.flaps.get(node);
   if (flap === undefined || nowUs - flap.lastUs > FLAP_MEMORY_TOKENS * tokenUs) return tokenUs;
   return tokenUs * 2 ** Math.min(flap.count - 1, MAX_FLAP_DOUBLINGS);

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { buildQuorumMessage } from "../src/outgoing.ts";
 import { absenceOf } from "../src/removals.ts";
 import { ledByFour, type TestCluster } from "./test-cluster.ts";
 
@@ -34,5 +35,36 @@ describe("a node that the master has removed", () => {
     cluster.start(2);
     cluster.runUntil(() => isGone(cluster), 5000);
     expect(cluster.core(4).removals.has(2)).toBe(true);
+  });
+});
+
+describe("the master", () => {
+  const statusOf = (cluster: TestCluster) => buildQuorumMessage(cluster.core(4), cluster.nowUs);
+
+  it("bounds a lost node's lease by the last grants, however late its verdict comes", () => {
+    const cluster = ledByFour();
+    const { nowUs, nodeLeaseEndUs } = { ...cluster.core(2), nowUs: cluster.nowUs };
+    cluster.kill(2);
+    cluster.member(8).deafTo.add(4);
+    cluster.run(6000);
+    cluster.member(8).deafTo.clear();
+    cluster.runUntil(() => statusOf(cluster).fences[0]?.verdict === "yes", 10_000);
+    const [fence] = statusOf(cluster).fences;
+    expect(fence?.leaseEndUs).toBeGreaterThan(nodeLeaseEndUs);
+    expect(fence?.leaseEndUs).toBeLessThan(nowUs + 1_100_000);
+  });
+
+  it.each([
+    [[2], false],
+    [[2, 8], true],
+  ])("after the silence of %j reports a loss of quorum: %s", (silent, isLost) => {
+    const cluster = ledByFour();
+    const fromUs = cluster.nowUs;
+    for (const node of silent) cluster.kill(node);
+    cluster.run(6000);
+    cluster.start(...silent);
+    cluster.run(5000);
+    const { fromUs: reportedFromUs = 0, untilUs = 0 } = statusOf(cluster).outage ?? {};
+    expect(reportedFromUs > fromUs - 1_000_000 && untilUs > fromUs + 5_000_000).toBe(isLost);
   });
 });

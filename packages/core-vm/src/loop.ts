@@ -1,7 +1,9 @@
 import type { LeaveRequest } from "./agent/host-stop.ts";
+import { compareViews } from "@quorate/contracts";
 import type {
   ClusterConfig,
   GrantMessage,
+  LeaseGrace,
   LeaseLoopDeps,
   ReceivedReason,
   NodeId,
@@ -32,7 +34,7 @@ import { mayAbridgeReport, ReportSender } from "./report-sender.ts";
 import { hostConfigOf, relocatorConfigOf, type VmsSettings } from "./settings.ts";
 import { createRelocatorState, type Fence, type RelocatorState } from "./master/state.ts";
 import type { StoredRecord } from "./cluster/cluster-vms.ts";
-import { possibleStrays, straysOf } from "./master/queries.ts";
+import { hostsRunningOn, possibleStrays, straysOf } from "./master/queries.ts";
 import { withRestarts } from "./master/restart-history.ts";
 import { withUnmanagedElsewhere } from "./master/unmanaged-disks.ts";
 
@@ -68,6 +70,8 @@ export interface VmsDeps extends Pick<LeaseLoopDeps, "nowUs" | "suspendedUs"> {
    * host is off, and otherwise says why it is not.
    */
   switchOff(node: NodeId, isWanted: () => boolean, answer: (failure: string | null) => void): void;
+  /** Tries once to commit the record. Absent where the shell supplies no cluster records. */
+  commitGrace?(grace: LeaseGrace): void;
   /** Logs reasons for operators. */
   notify(reasons: readonly ReceivedReason[]): void;
   /** Signals that the result of `withVms` has changed. */
@@ -107,6 +111,7 @@ export class VmsLoop {
   #grant: GrantMessage | null = null;
   #quorum: QuorumMessage | null = null;
   #strays: readonly NodeId[] = [];
+  #runningOn: NodeId[] = [];
   #stopped = false;
   readonly #tickHost = () => this.toHost({ kind: "tick" });
   readonly #tickMaster = () => this.toMaster({ kind: "tick" });
@@ -168,7 +173,8 @@ export class VmsLoop {
     const isClean = this.#host.cleanUnderTerm === report.cleanUnderTerm;
     const isFollower = (this.#quorum?.leader ?? this.#settings.node) !== this.#settings.node;
     const strays = [...new Set([...this.#strays, ...(isFollower ? [] : possibleStrays(this.#relocator))])];
-    const lastSent = strays.length === 0 ? report : { ...report, strays };
+    const runningOn = this.#runningOn.length > 0 && { runningOn: this.#runningOn };
+    const lastSent = { ...report, ...(strays.length > 0 && { strays }), ...runningOn };
     return isClean ? lastSent : { ...lastSent, cleanUnderTerm: null };
   }
 
@@ -290,9 +296,10 @@ export class VmsLoop {
     const nowUs = this.#deps.nowUs();
     const result = this.#stepMaster(input, nowUs);
     this.#relocator = result.state;
-    const strays = straysOf(this.#relocator);
-    if (strays.join() !== this.#strays.join()) {
+    const [strays, runningOn] = [straysOf(this.#relocator), hostsRunningOn(this.#relocator)];
+    if (strays.join() !== this.#strays.join() || runningOn.join() !== this.#runningOn.join()) {
       this.#strays = strays;
+      this.#runningOn = runningOn;
       this.#deps.reportChanged();
     }
     for (const effect of result.effects) {
@@ -304,6 +311,7 @@ export class VmsLoop {
         this.#deps.loadReplica((records) => this.toMaster({ kind: "replica", term: effect.term, records }));
       else if (effect.kind === "power-off" || effect.kind === "power-status")
         this.#switchOff(effect.node, effect.attempt);
+      else if (effect.kind === "commit-grace") this.#deps.commitGrace?.(effect.grace);
       else this.#notifyRelocated(effect.term);
     }
     if (result.reasons.length > 0) this.#deps.notify(result.reasons);
@@ -361,10 +369,12 @@ export class VmsLoop {
         master,
         masterLeaseEndUs: master ? Math.min(grant.masterLeaseEndUs, longestUs) : 0,
         view: { term: quorum.view.term, number: quorum.view.number },
+        viewHeldAtUs: Math.max(quorum.stampUs, compareViews(view, quorum.view) === 0 ? stampUs : 0),
         members: quorum.view.members.filter(isHost).map(({ node }) => node),
         fences: quorum.fences.filter(isHost).map((fence) => withReturn(fence, quorum)),
         disarmed: grant.disarmed,
         spareVotes: quorum.votes.present - quorum.votes.quorum,
+        ...(quorum.outage !== undefined && { outage: quorum.outage }),
         ...(quorum.unwell === undefined ? {} : { unwell: quorum.unwell }),
       },
     });

@@ -13,6 +13,20 @@ describe("the master", () => {
   });
 
   it.each([
+    ["during", 50, "VM_BOOT_GRACE"],
+    ["after", 30, undefined],
+  ])("after a loss of quorum that began %s boot_grace, %i s ago, waits with %s", (_when, seconds, code) => {
+    const master = new MasterBench({ bootedAtUs: START_US - 60_000_000, bootGraceUs: 20_000_000 });
+    master.outage = { fromUs: START_US - seconds * 1_000_000, untilUs: START_US };
+    master.replica([{ node: 2, record: record() }]);
+    master.fence(2);
+    master.advance([1, 3], 19_000_000);
+    expect(master.blockedFor()).toBe(code);
+    master.advance([1, 3], 2_000_000);
+    expect(master.codes).toContain("VM_PLACED");
+  });
+
+  it.each([
     [20_000_000, 3],
     [0, 1],
   ])("with a boot_grace of %i µs, starts a VM that node 3 has shut down on node %i", (bootGraceUs, node) => {

@@ -103,6 +103,7 @@ describe("the departure of a host", () => {
     const quorumStatus = {
       ...{ stampUs: 0, term: 1, master: false, masterLeaseEndUs: 0, fences: [], disarmed: false },
       view: { term: 1, number: 1 },
+      viewHeldAtUs: 0,
       members: [1, ...Object.keys(others).map(Number)],
     };
     const relocator = {

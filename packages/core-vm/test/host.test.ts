@@ -438,13 +438,16 @@ describe("a VM host", () => {
     expect(bench.kinds().indexOf("destroy-copy")).toBeLessThan(bench.kinds().indexOf("start-copy"));
   });
 
-  it("closes a gate that an earlier incarnation with a longer token left open", () => {
+  it("is not clean while a gate is open that an earlier incarnation with a longer token has left", () => {
     const bench = new HostBench([recordAt(OURS)], 2);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.open = [{ vm: "a", network: true, storage: true, remainingUs: 8_000_000 }];
     bench.run(1_200_000, "none");
     bench.run(1_500_000, "out");
-    expect(bench.kinds()).toContain("shut-gates");
+    bench.assign([run()], { view: { term: 1, number: 2 } });
+    expect(bench.clean).toBeNull();
+    bench.run(8_000_000, "out");
+    expect([bench.clean, bench.kinds().includes("pause-copy")]).toEqual([1, true]);
   });
 });
 

@@ -46,6 +46,19 @@ describe("a VM of a lost host", () => {
     expect(isPlaced(master)).toBe(true);
   });
 
+  it("waits anew from the end of a loss of quorum", () => {
+    const master = withRunningVm({}, WAIT);
+    master.outage = { fromUs: master.nowUs - 30 * SECOND_US, untilUs: master.nowUs };
+    lose(master, { heardAtUs: master.outage.fromUs });
+    master.advance([1, 3], 9_900_000);
+    expect([isPlaced(master), master.recorded.at(-1)?.message]).toEqual([
+      false,
+      expect.stringContaining("10 s after the quorum came back"),
+    ]);
+    master.advance([1, 3], 100_000);
+    expect(isPlaced(master)).toBe(true);
+  });
+
   it("does not wait with a value of 0, the cluster's or its own", () => {
     expect(isPlaced(lost({ relocateAfterMs: 0 }))).toBe(true);
     expect(isPlaced(lost({}, { relocateAfterUs: 0 }))).toBe(true);

@@ -71,6 +71,16 @@ describe("a master", () => {
     },
   );
 
+  it("gives a stranded VM's storage the whole timeout again after a loss of quorum", () => {
+    const master = withRunningVm({}, { storageTimeoutUs: STORAGE_TIMEOUT_US });
+    master.outage = { fromUs: 0, untilUs: master.nowUs };
+    master.hosts.set(2, { copies: [instance({ stranded: true })], records: [record()], change: {} });
+    master.advance([1, 2, 3], STORAGE_TIMEOUT_US - 1_000_000);
+    expect(master.orderTo(2)?.kind).toBe("run");
+    master.advance([1, 2, 3]);
+    expect(master.orderTo(2)?.kind).toBe("destroy");
+  });
+
   it("has a stranded VM destroyed, and starts it on a host that reaches its storage once nothing is left of it", () => {
     const master = stranded([1, 2]);
     expect(master.orderTo(2)).toMatchObject({ kind: "destroy", owner: 3, forget: false });

@@ -118,6 +118,17 @@ test("an extension leaves the VMs alone that it does not name", async () => {
   expect(open.map(({ remainingUs }) => remainingUs > MINUTE_MS * 1000)).toEqual([true, false]);
 });
 
+test("an extension keeps each VM's grace", async () => {
+  const open = [{ ...whole("alpha"), graceUs: 10 * MINUTE_MS * 1000 }, whole("beta")];
+  const { gate, renew } = await vmGate({ onRenewed: (elementsOf) => (elements = elementsOf(open)) });
+  await renew(MINUTE_MS);
+  expect(await extend(5 * MINUTE_MS)).toBe(true);
+  const minutes = (await gate.inspect()).open.map(({ remainingUs }) =>
+    Math.ceil(remainingUs / 1000 / MINUTE_MS),
+  );
+  expect(minutes).toEqual([15, 5]);
+});
+
 test("an extension in flight gives no end to a gate that has become endless", async () => {
   const { gate, renew } = await vmGate();
   await renew(MINUTE_MS);

@@ -41,7 +41,9 @@ export {
   installStoredScript,
   SAVE_PACKAGE_SCRIPT,
   toDirectoryScript,
+  ANNOUNCE_DOWNGRADE_SCRIPT,
   AWAIT_ROLLING_RESTART_SCRIPT,
+  END_DOWNGRADE_SCRIPT,
 } from "./plan/scripts/package.ts";
 export { planRecovery, type Recovery, type RecoveryStep } from "./plan/recovery.ts";
 export {

@@ -1,4 +1,5 @@
 /** When this host was without a lease, why, and which token would have avoided it. */
+import { CLOCK_RATE_ERROR } from "@quorate/contracts";
 import { timingOf } from "@quorate/corosync-conf";
 import type { JournalRow } from "@quorate/journal-file";
 import { z } from "zod";
@@ -29,6 +30,8 @@ export const LeaseLapsesSchema = z.object({
       cause: z.string(),
       /** The token at that time. */
       tokenMs: z.number(),
+      /** False if VMs with the cluster's `relocate_after` ran on. Earlier versions omit it. */
+      pausesVms: z.boolean().optional(),
       /** Null if the gap was too long for any useful token. */
       avoidedByTokenMs: z.number().nullable(),
     }),
@@ -66,7 +69,8 @@ export function lapsesIn(rows: readonly Row[]): LeaseLapses["lapses"] {
     const [, cause = "no quorum confirmed it in time"] =
       Object.entries(CAUSES).find(([each]) => near.has(each)) ?? [];
     const avoiding = TOKENS_MS.find((each) => outlastedMs(each) >= gapMs + tokenMs);
-    return { atMs, gapMs, cause, tokenMs, avoidedByTokenMs: avoiding ?? null };
+    const pausesVms = gapMs >= Number(facts["graceMs"] ?? 0) * (1 - CLOCK_RATE_ERROR);
+    return { atMs, gapMs, cause, tokenMs, pausesVms, avoidedByTokenMs: avoiding ?? null };
   });
 }
 

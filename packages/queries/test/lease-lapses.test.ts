@@ -4,7 +4,7 @@ import { lapsesIn } from "../src/lease-lapses.ts";
 
 it("gives each lapse the cause of its own time, and a token unless it was an outage", () => {
   const regained = (wallMs: number, gapMs: number) =>
-    ({ code: "LEASE_REGAINED", wallMs, facts: { gapMs, tokenMs: 1000 } }) as const;
+    ({ code: "LEASE_REGAINED", wallMs, facts: { gapMs, tokenMs: 1000, graceMs: 8300 } }) as const;
   const lapses = lapsesIn([
     { code: "silent", wallMs: 9900, facts: {} },
     regained(10_000, 200),
@@ -13,7 +13,7 @@ it("gives each lapse the cause of its own time, and a token unless it was an out
     regained(100_000, 60_000),
   ]);
   expect(lapses).toMatchObject([
-    { atMs: 9800, cause: mentioning("CPU"), avoidedByTokenMs: 3000 },
-    { atMs: 40_000, cause: mentioning("other hosts"), avoidedByTokenMs: null },
+    { atMs: 9800, cause: mentioning("CPU"), pausesVms: false, avoidedByTokenMs: 3000 },
+    { atMs: 40_000, cause: mentioning("other hosts"), pausesVms: true, avoidedByTokenMs: null },
   ]);
 });

@@ -31,8 +31,18 @@ export type Target = { node: NodeRef; process: ProcessName | "all" };
  */
 export type TrapPoint = { effect: string; side: "before" | "after"; skip: number };
 
-/** `define` changes the definition of a managed VM, and otherwise makes a new VM with that name. */
-export type VmCommand = "start" | "stop" | "forget" | "define" | "hold" | "end-hold";
+/**
+ * `define` changes the definition of a managed VM, and otherwise makes a new VM with that name. The `wait` commands set
+ * the VM's own `relocate_after` to 0, to one and a half times the cluster's, or back to that.
+ */
+export type VmCommand =
+  | "start"
+  | "stop"
+  | "forget"
+  | "define"
+  | "hold"
+  | "end-hold"
+  | `wait-${"none" | "long" | "default"}`;
 
 /** What another program, such as virsh, does to a domain. Only an unmanaged one can be migrated. */
 export type ToolAction = "start" | "shutdown" | "destroy" | "save" | "revert" | "migrate" | "undefine" | Edit;
@@ -92,6 +102,8 @@ export type FaultKind =
   | { kind: "replay"; from: NodeRef; count: number }
   /** Kills the local nats-server. Messages in flight are lost, as are those published while it is down. */
   | { kind: "bus-loss"; node: NodeRef; downUs: number }
+  /** Blocks the routes between the host's nats-server and the others. Its heartbeats still pass. */
+  | { kind: "routes-down"; node: NodeRef; forUs: number }
   /** Delays local messages by up to `upToUs`. Messages between two processes stay in order. */
   | { kind: "bus-slow"; node: NodeRef; upToUs: number; forUs: number }
   | { kind: "disk-full"; node: NodeRef; forUs: number }
@@ -170,8 +182,8 @@ export type FaultKind =
   | { kind: "set-token"; tokenMs: number }
   /** The operator adds a new host to the configuration and initialises it with a revision that lists it. */
   | { kind: "add-node"; node: NodeId; prio: number }
-  /** The operator powers the host off and removes it from the configuration once it is fenced. */
-  | { kind: "remove-node"; node: NodeRef }
+  /** The operator powers the host off, at once or later, and removes it from the configuration once it is fenced. */
+  | { kind: "remove-node"; node: NodeRef; offAfterUs?: number }
   /**
    * An assertion, not a fault: `holder` holds the cluster address and has `members` in its view. Otherwise LIVENESS is
    * violated.
@@ -184,6 +196,8 @@ export type FaultKind =
   | { kind: "expect-reached"; notAt?: NodeRef }
   /** An assertion: the VM runs with network and storage, and was started `times` times within the last `withinUs`. */
   | { kind: "expect-started"; vm: string; times: number; withinUs: number; node?: NodeId }
+  /** An assertion: the VM runs with network and storage where it is now, without a break. */
+  | { kind: "expect-unbroken"; vm: string; forUs: number }
   /** An assertion: the SAN has not preempted this host within the last `withinUs`. */
   | { kind: "expect-spared"; node: NodeId; withinUs: number }
   /** The host's reservation commands are held up until `forUs` has passed. */
@@ -195,9 +209,11 @@ export type FaultKind =
   /**
    * The host's distributor and actuator restart as an older version, for good or until `forUs` has passed. It reports no
    * features and ignores the cluster's records, and no gate holds the writes of its VMs on NFS. Otherwise it runs the
-   * present code, so it must not be master of VMs on NFS.
+   * present code, so it must not be master of VMs on NFS. Like `quorate upgrade`, this first ends the lease grace.
    */
   | { kind: "downgrade"; node: NodeRef; forUs?: number }
+  /** From now on there is no lease grace, as beside a host of an older version. */
+  | { kind: "end-grace" }
   /** The SAN forgets the host's key. */
   | { kind: "key-lost"; node: NodeRef };
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { leaseGrace } from "../src/generators/lease-grace.ts";
 import { toolGenerators } from "../src/generators/tools.ts";
 import { vmGenerators } from "../src/generators/vms.ts";
 import { runSeed } from "../src/run.ts";
@@ -48,6 +49,13 @@ describe("virtual machines in the simulated world", () => {
     },
   );
 
+  it.each(leaseGrace)("$name: $about", async ({ name }) => {
+    const nodes = ["grace-unlisted", "grace-downgraded"].includes(name) ? 5 : 3;
+    const { violations, schedule } = await runSeed({ seed: 1, generator: name, nodes });
+    expect(violations).toEqual([]);
+    expect(schedule.actions.length).toBeGreaterThan(5);
+  });
+
   it.each([
     "nfs-return",
     "nfs-crash",
@@ -86,7 +94,8 @@ describe("virtual machines in the simulated world", () => {
       ...rebooted.map((node) => ({ atUs: 6_000_000, kind: "power-cut", node, downUs: 200_000 }) as const),
     ];
     const schedule = { noise: QUIET, machines: 4, relocateAfterUs: 60_000_000, actions };
-    const lengths = { faultUs: 7_000_000, healUs: 7_000_000 };
+    // The lease grace takes 30 s.
+    const lengths = { faultUs: 7_000_000, healUs: 37_000_000 };
     const { violations, faults } = await runSeed({
       seed: 1,
       generator: "mixed",

@@ -153,7 +153,7 @@ export async function startFailoverActuator(
   const gaps = new LeaseGaps();
   bus.subscribeLocal("grant", (grant) => {
     actuator.loop.input({ kind: "grant", grant });
-    const reason = gaps.follow(grant, running.tokenMs);
+    const reason = gaps.follow(grant, running.tokenMs, vmController.leaseGraceMs);
     if (reason !== null) context.decisions?.record({ reason });
   });
   const intake = new ConfigIntake({

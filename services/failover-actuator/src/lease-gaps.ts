@@ -8,6 +8,7 @@ export class LeaseGaps {
   follow(
     { stampUs, nodeLeaseEndUs }: Pick<GrantMessage, "stampUs" | "nodeLeaseEndUs">,
     tokenMs: number,
+    graceMs = 0,
   ): Reason | null {
     if (nodeLeaseEndUs <= stampUs) return null;
     const gapMs = Math.ceil((stampUs - (this.#endUs ?? stampUs)) / 1000);
@@ -16,7 +17,7 @@ export class LeaseGaps {
     return {
       code: "LEASE_REGAINED",
       message: `This host has a lease again, after ${gapMs} ms without one.`,
-      facts: { gapMs, tokenMs },
+      facts: { gapMs, tokenMs, ...(graceMs > 0 && { graceMs }) },
     };
   }
 }

@@ -215,6 +215,8 @@ export const ReportMessageSchema = z.object({
    * restart within the term, this includes all nodes that have not answered the new process yet.
    */
   strays: z.array(NodeIdSchema).optional(),
+  /** Set on the master: nodes outside the view whose VMs run on under their lease grace, and would be paused by a long quarantine. */
+  runningOn: z.array(NodeIdSchema).optional(),
   /** The result of `proveOff`: the power device reported the host as off, in reply to a query sent at `askedAtUs`. */
   provedOff: z.object({ node: NodeIdSchema, askedAtUs: MicrosecondsSchema }).optional(),
   address: z.enum(["absent", "present", "unknown"]),
@@ -281,6 +283,10 @@ export const QuorumMessageSchema = z.object({
       node: NodeIdSchema,
       verdict: z.enum(["yes", "pending"]),
       atUs: MicrosecondsSchema.nullable(),
+      /** With `yes`: the last lease that a quorum granted to the node ends no later than this. */
+      leaseEndUs: MicrosecondsSchema.optional(),
+      /** The node's power device has reported that it is off. */
+      isOff: z.boolean().optional(),
       /** The node's last heartbeat before its removal. It is missing if this process did not see the removal. */
       heardAtUs: MicrosecondsSchema.optional(),
       /** The node has left, has rebooted or is proved to be off, so none of its VMs can resume. */
@@ -302,6 +308,8 @@ export const QuorumMessageSchema = z.object({
       }),
     )
     .optional(),
+  /** Set on the master: the last time for which this node had no quorum for longer than an election takes. */
+  outage: z.object({ fromUs: MicrosecondsSchema, untilUs: MicrosecondsSchema }).optional(),
   /** The id of the witness, which votes but is not a host and runs nothing. */
   witness: NodeIdSchema.optional(),
   /** The config revision that the evaluator counts as stored on this node. */

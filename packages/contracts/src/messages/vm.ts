@@ -11,6 +11,7 @@ import { NodeIdSchema } from "../cluster-config.ts";
 import { MoveMarkSchema } from "../vm/balancing.ts";
 import { UnmanagedDisksSchema } from "../vm/disks.ts";
 import { GuestHealthSchema } from "../vm/health.ts";
+import { HostGraceSchema } from "../vm/lease-grace.ts";
 import { UnnamedPortalSchema } from "../vm/portals.ts";
 import { CopyReportSchema } from "../vm/replication.ts";
 import { MigrationBandwidthSchema, MigrationProgressSchema, ProcessorSchema } from "../vm/migration.ts";
@@ -47,8 +48,10 @@ export const InstanceReportSchema = z.object({
   state: InstanceStateSchema,
   /** The placement under which the instance was started, or null if this host did not order the start. */
   placement: PlacementNameSchema.nullable(),
-  /** A master has confirmed the placement, and the host's lease has not expired since. */
+  /** The host has a lease, and the VM's own lease has had no gap since a master confirmed the placement. */
   confirmed: z.boolean(),
+  /** The host has no lease, but the VM's gates are still open under its lease grace. */
+  runsOn: z.boolean().optional(),
   /** The host has been out of the view since the last confirmation, so the VM may have been relocated meanwhile. */
   wasOut: z.boolean(),
   /** With `wasOut`: the term of the view from which the host first learnt of its removal. Missing means unknown. */
@@ -196,6 +199,10 @@ export const VmReportSchema = z.object({
   restarts: z.array(ReportedRestartsSchema).optional(),
   /** This host's copies of replicated disks. */
   diskCopies: z.array(CopyReportSchema).optional(),
+  /** The epoch of the host's lease grace, once no gate is open under an earlier one. */
+  graceEpoch: z.int().optional(),
+  /** This host is about to get a version that does not respect a lease grace. */
+  endsGrace: z.boolean().optional(),
   /** This host hears one of an earlier version, or did until a moment ago. */
   upgrading: z.boolean().optional(),
   /** The entries of `VM_FEATURES` that this host's version supports. */
@@ -298,6 +305,8 @@ export const VmAssignmentSchema = z.object({
   clears: z.boolean().optional(),
   /** The marks that the host lacks, and those that a newer record has revoked. The host keeps all others. */
   marks: z.object({ add: z.array(UnprotectedMarkSchema), remove: z.array(UnprotectedMarkSchema) }).optional(),
+  /** Without it the host has no lease grace, but its open gates keep the end that they have. */
+  grace: HostGraceSchema.optional(),
   /** Sorted by VM, with at most one order per VM. */
   orders: z.array(VmOrderSchema),
 });

@@ -232,7 +232,7 @@ export const QUORUM_DECISIONS = {
   },
   NODE_FENCED: {
     weight: "important",
-    rule: "A removed node is fenced when its last permission to serve (its lease) has expired. Only then are its VMs started elsewhere.",
+    rule: "A removed node is fenced when its last permission to serve (its lease) has expired. Its VMs are started elsewhere only after that, and after the time for which they may run on.",
     otherwise:
       "If another node had not yet reported when it last confirmed the removed one, the master would have kept waiting.",
   },

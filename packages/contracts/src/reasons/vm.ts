@@ -35,9 +35,14 @@ export const VM_DECISIONS = {
     rule: "A VM's network and storage are opened last, and only as long as a quorum confirms this host.",
     otherwise: "If the host had lost its quorum, the kernel would have kept them closed.",
   },
+  VM_RUNS_ON: {
+    weight: "notable",
+    rule: "On a host without a quorum a VM runs on until shortly before its relocate_after ends, because no other host may start it before.",
+    otherwise: "With relocate_after 0, the VM would have been cut off and paused at once.",
+  },
   VM_LEASE_LAPSED: {
     weight: "important",
-    rule: "On a host without a quorum no protected VM keeps running: the kernel cuts off its network and storage, and the VM is paused.",
+    rule: "On a host without a quorum no protected VM keeps running for long: before another host may start it, the kernel cuts off its network and storage, and the VM is paused.",
     otherwise: "If a quorum had confirmed this host in time, the VM would have kept running.",
   },
   VM_GATE_LATE: {
@@ -153,7 +158,7 @@ export const VM_DECISIONS = {
   },
   VM_WAITS_FOR_HOST: {
     weight: "important",
-    rule: "A VM of a lost host is not started elsewhere until `relocate_after` has passed since that host's last heartbeat. If the host returns in time, the VM resumes with its memory.",
+    rule: "A VM of a lost host is not started elsewhere until `relocate_after` has passed since that host's last heartbeat, and since the last loss of quorum. If the host returns in time, the VM resumes with its memory.",
     otherwise:
       "If the host were known to be gone (it left, rebooted or is off), or `relocate_after` were 0, the VM would not have waited for it.",
   },

@@ -30,6 +30,7 @@ export const VM_FEATURES = [
   "disk-holds",
   "vm-release",
   "migration-relay",
+  "lease-grace",
 ] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];
 

@@ -51,7 +51,7 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
     case "copies-seen":
       return applyInstancesSeen(context, operation, outcome);
     case "gates-seen":
-      return applyGatesSeen(context, outcome);
+      return applyGatesSeen(context, operation, outcome);
     case "renewed":
       return applyRenewed(context, operation, outcome.leaseEndUs);
     case "joined":

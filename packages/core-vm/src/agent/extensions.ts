@@ -16,7 +16,8 @@ export function extendableGates(state: VmHostState, nowUs: number): Extendable<G
     const network = facts.open.network && wanted.network;
     const storage = facts.open.storage && wanted.storage;
     if (!network && !storage) continue;
-    openings.push({ vm: facts.vm, network, storage });
+    const { graceUs } = wanted;
+    openings.push({ vm: facts.vm, network, storage, ...(graceUs !== undefined && { graceUs }) });
     openUntilUs = Math.min(openUntilUs, facts.renewedUntilUs);
   }
   if (grant === null || openings.length === 0) return null;
@@ -34,11 +35,12 @@ export function takeExtensions(context: VmContext, extensions: readonly Extensio
     const known = state.grant;
     if (known !== null && stampUs > known.stampUs)
       state.grant = { ...known, stampUs, term, view, nodeLeaseEndUs: leaseEndUs };
-    for (const { vm } of openings) {
+    for (const { vm, graceUs = 0 } of openings) {
       const facts = state.vms[vm];
       if (facts === undefined) continue;
-      facts.openUntilUs = Math.max(facts.openUntilUs, leaseEndUs);
-      if (isConfirmed) facts.renewedUntilUs = Math.max(facts.renewedUntilUs, leaseEndUs);
+      facts.openUntilUs = Math.max(facts.openUntilUs, leaseEndUs + graceUs);
+      if (isConfirmed && leaseEndUs > facts.renewedUntilUs)
+        Object.assign(facts, { renewedUntilUs: leaseEndUs, graceUs });
     }
     if (isConfirmed) count(context, "gate_extensions");
   }

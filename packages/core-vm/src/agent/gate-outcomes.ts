@@ -1,6 +1,8 @@
 /** Applies what the kernel has confirmed about the gates. */
+import { LONGEST_VM_LEASE_US } from "@quorate/contracts";
 import { count } from "@quorate/core-step";
 import { renews } from "./gates.ts";
+import { graceOf, graceSettledAtUs } from "./lease-grace.ts";
 import type { Outcome, VmOperation } from "./operations.ts";
 import { ENDLESS_US, factsFor, isUnprotected, leaseVerdict, type VmContext, type VmFacts } from "./state.ts";
 
@@ -27,7 +29,7 @@ export function applyClose(context: VmContext, operation: VmOperation, vms: read
 export function applyRenewed(context: VmContext, operation: VmOperation, leaseEndUs: number): void {
   const { step } = operation;
   if (step.kind !== "renew-gates" || context.nowUs >= leaseEndUs) return;
-  for (const { vm, network, storage, endless } of step.open) {
+  for (const { vm, network, storage, endless, graceUs = 0 } of step.open) {
     const facts = context.state.vms[vm];
     // An overtaken renewal may have been committed before or after the close.
     if (facts === undefined || operation.overtaken) continue;
@@ -44,18 +46,30 @@ export function applyRenewed(context: VmContext, operation: VmOperation, leaseEn
     if (storage && !facts.open.storage && isConnected) facts.reconnectsUntilUs = context.nowUs + RECONNECT_US;
     facts.open = { network, storage };
     facts.renewedUntilUs = leaseEndUs;
+    facts.graceUs = graceUs;
     facts.isEndless = endless === true;
-    // This opening has replaced an endless one, and no endless renewal can take effect after it.
-    if (endless !== true && facts.openUntilUs === ENDLESS_US && operation.startedAtUs >= facts.endlessDueUs)
-      facts.openUntilUs = leaseEndUs;
+    if (endless === true || operation.startedAtUs < facts.endlessDueUs) continue;
+    // This opening has replaced an endless or a longer one, and no such renewal can take effect after it.
+    if (facts.openUntilUs === ENDLESS_US) facts.openUntilUs = leaseEndUs + graceUs;
+    else if (operation.startedAtUs >= graceSettledAtUs(context.state))
+      facts.openUntilUs = Math.min(
+        facts.openUntilUs,
+        Math.max(leaseEndUs + graceUs, longestOpeningUs(context, vm)),
+      );
   }
+}
+
+/** The latest end of any opening that has been ordered under the present grace, by either thread. */
+function longestOpeningUs({ state, nowUs }: VmContext, vm: string): number {
+  return nowUs + state.config.tokenUs + graceOf(state, vm);
 }
 
 /** Records a gap if this renewal began after the previous opening had expired, although the lease was still valid. */
 function noteGap(context: VmContext, facts: VmFacts, { startedAtUs }: VmOperation): void {
-  const { vm, renewedUntilUs } = facts;
-  if (startedAtUs < renewedUntilUs) return;
-  const ms = Math.round((startedAtUs - renewedUntilUs + context.timing.permitUs) / 1000);
+  const { vm } = facts;
+  const endUs = facts.renewedUntilUs + facts.graceUs;
+  if (startedAtUs < endUs) return;
+  const ms = Math.round((startedAtUs - endUs + context.timing.permitUs) / 1000);
   const message = `${vm} was cut off from network and storage for about ${ms} ms, because this host was too busy to renew its lease in time.`;
   context.recordReason("VM_GATE_LATE", message, { vm, ms });
   facts.open = { network: false, storage: false };
@@ -66,12 +80,22 @@ function noteGap(context: VmContext, facts: VmFacts, { startedAtUs }: VmOperatio
 const LONGEST_LEASE_US = 86_400_000_000;
 
 /**
- * Adopts gates that are still open after a restart. Their lease has not lapsed, so the master's confirmation still
+ * Adopts gates that are still open after a restart. No master can have given their VMs away, so the confirmation still
  * holds.
  */
-export function applyGatesSeen(context: VmContext, outcome: Outcome<"gates-seen">): void {
+export function applyGatesSeen(
+  context: VmContext,
+  { startedAtUs }: VmOperation,
+  outcome: Outcome<"gates-seen">,
+): void {
   const { state, nowUs } = context;
+  const { tokenUs } = state.config;
   state.gatesSeen = true;
+  const found = new Set(outcome.open.map(({ vm }) => vm));
+  // A late renewal by the previous incarnation may still open a closed gate, but without a grace.
+  for (const facts of Object.values(state.vms))
+    if (!found.has(facts.vm) && facts.openUntilUs === state.startedAtUs + LONGEST_VM_LEASE_US)
+      facts.openUntilUs = state.startedAtUs + tokenUs;
   for (const { vm, network, storage, remainingUs } of outcome.open) {
     const facts = factsFor(context.state, vm);
     if (remainingUs <= 0 || facts.storage !== "dirty" || facts.open.storage) continue;
@@ -87,12 +111,23 @@ export function applyGatesSeen(context: VmContext, outcome: Outcome<"gates-seen"
       facts.isEndless = remainingUs > LONGEST_LEASE_US;
       continue;
     }
-    if (record === null || record.released !== null || leaseVerdict(state, nowUs) !== "yes") continue;
+    if (record === null || record.released !== null) continue;
+    const hasGrace = storage && remainingUs > tokenUs;
+    if (!hasGrace && leaseVerdict(state, nowUs) !== "yes") continue;
     facts.open = { network, storage };
-    facts.renewedUntilUs = nowUs + remainingUs;
     facts.storage = storage ? "in-use" : "dirty";
+    count(context, "gates_adopted");
+    if (hasGrace) {
+      // The outcome may have been delayed, so the remaining time counts from the start of the inspection.
+      Object.assign(facts, {
+        renewedUntilUs: startedAtUs,
+        graceUs: remainingUs,
+        runsOnUnder: record.placement,
+      });
+      continue;
+    }
+    facts.renewedUntilUs = nowUs + remainingUs;
     facts.confirmed = storage ? record.placement : null;
     if (storage) facts.wasOut = false;
-    count(context, "gates_adopted");
   }
 }

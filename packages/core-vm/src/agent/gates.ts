@@ -1,5 +1,5 @@
 import type { VmId, VmOrder } from "@quorate/contracts";
-import { renewalOf, clearFailure, count, orderStep, failureOf, wakeAt } from "@quorate/core-step";
+import { renewalOf, clearFailure, count, orderStep, failureOf, waitsUntil, wakeAt } from "@quorate/core-step";
 import type { GateOpening, VmOperation } from "./operations.ts";
 import {
   ENDLESS_US,
@@ -18,6 +18,7 @@ import { wantsEndless } from "./protection.ts";
 import { forgetJoins } from "./storage-fence.ts";
 import { samePlacement } from "../placement.ts";
 import { mayRunUnplaced } from "./unmanaged.ts";
+import { graceOf, setGrace, withRestOfGrace } from "./lease-grace.ts";
 import { activeVms } from "./idle.ts";
 
 /** Applies expired leases and gates before anything else, so that a host that was frozen does not act on them. */
@@ -25,17 +26,12 @@ export function noteLapses(context: VmContext): void {
   const { state, nowUs } = context;
   const verdict = leaseVerdict(state, nowUs);
   if (verdict === "no") forgetJoins(state);
+  // A master does not wait for a fenced host to confirm a shorter grace.
+  if (state.grant?.out === true) setGrace(context, null);
   for (const facts of activeVms(state)) {
     const { vm } = facts;
-    if (verdict === "no" && facts.confirmed !== null) {
-      facts.confirmed = null;
-      // The agent cannot tell a lost quorum from a renewal that came late on a busy host.
-      const why =
-        state.grant?.out === true
-          ? "this host has dropped out of the cluster"
-          : "this host's lease was not renewed in time";
-      if (!isUnprotected(facts)) context.recordReason("VM_LEASE_LAPSED", `${vm}: ${why}.`, { vm });
-    }
+    if (verdict === "no" && facts.confirmed !== null) loseConfirmation(context, facts);
+    if (facts.runsOnUnder !== null) reviewRunningOn(context, facts, verdict);
     if (facts.instance !== null && !facts.destroyed) facts.hasLeftovers = true;
     // This also keeps its gate closed.
     if (mayRunUnplaced(state, vm)) facts.hasLeftovers = true;
@@ -50,16 +46,62 @@ export function noteLapses(context: VmContext): void {
   }
 }
 
+function loseConfirmation(context: VmContext, facts: VmFacts): void {
+  const { vm, confirmed } = facts;
+  facts.confirmed = null;
+  if (isUnprotected(facts)) return;
+  facts.runsOnUnder = confirmed;
+  if (!mayRunOn(context, facts)) return;
+  const seconds = Math.ceil((gateEndUs(facts) - context.nowUs) / 1_000_000);
+  const message = `${vm} runs on for up to ${seconds} s, although ${whyNoLease(context.state)}.`;
+  context.recordReason("VM_RUNS_ON", message, { vm, seconds });
+}
+
+/** No master gives a VM away before its gate has closed, so a lease that returns by then restores the confirmation. */
+function reviewRunningOn(context: VmContext, facts: VmFacts, verdict: "yes" | "no" | "pending"): void {
+  const { vm } = facts;
+  const mayStay = mayRunOn(context, facts);
+  if (mayStay && verdict !== "yes") return wakeAt(context, gateEndUs(facts));
+  if (mayStay) Object.assign(facts, { confirmed: facts.runsOnUnder, wasOut: false });
+  else context.recordReason("VM_LEASE_LAPSED", `${vm}: ${whyNoLease(context.state)}.`, { vm });
+  facts.runsOnUnder = null;
+}
+
+function mayRunOn({ state, nowUs }: VmContext, facts: VmFacts): boolean {
+  if (facts.graceUs === 0 || !facts.open.storage || nowUs >= gateEndUs(facts)) return false;
+  if (facts.instance === null && state.instancesSeenAtUs !== null) return false;
+  return openingUnderLease(state, { ...facts, confirmed: facts.runsOnUnder }, nowUs).storage;
+}
+
+function gateEndUs({ renewedUntilUs, graceUs }: VmFacts): number {
+  return renewedUntilUs + graceUs;
+}
+
+/** The agent cannot tell a lost quorum from a renewal that came late on a busy host. */
+function whyNoLease({ grant }: VmHostState): string {
+  return grant?.out === true
+    ? "this host has dropped out of the cluster"
+    : "this host's lease was not renewed in time";
+}
+
 /**
  * Returns what a VM's gate should pass now. Unless the VM is unprotected, it opens only under a valid lease, with a
  * master's confirmation of the placement, for the instance of that placement, with the record on disk and all older
  * connections reset. The target of a live migration may read its storage before it has a record.
  */
 export function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateOpening {
+  const { vm } = facts;
+  if (wantsEndless(state, facts)) return { vm, network: true, storage: true, endless: true };
+  if (leaseVerdict(state, nowUs) !== "yes") return { vm, network: false, storage: false };
+  const opening = openingUnderLease(state, facts, nowUs);
+  // The next incarnation expects a grace only of a gate that it finds open under a stored placement.
+  const graceUs = opening.storage && facts.open.storage && isClaimed(facts) ? graceOf(state, vm) : 0;
+  return graceUs === 0 ? opening : { ...opening, graceUs };
+}
+
+function openingUnderLease(state: VmHostState, facts: VmFacts, nowUs: number): GateOpening {
   const { vm, record, instance } = facts;
   const closed = { vm, network: false, storage: false };
-  if (wantsEndless(state, facts)) return { vm, network: true, storage: true, endless: true };
-  if (leaseVerdict(state, nowUs) !== "yes") return closed;
   const held = state.orders[vm];
   if (state.instancesSeenAtUs === null) return keepFound(facts, held?.order) ?? closed;
   if (held === undefined) return keepAdopted(facts) ?? closed;
@@ -157,16 +199,15 @@ export function planGates(context: VmContext): void {
     const { vm } = facts;
     const opening = wantedOpening(state, facts, nowUs);
     if (opening.network || opening.storage) {
-      wanted.push(opening);
+      wanted.push(withRestOfGrace(state, facts, opening));
       const { open } = facts;
       if (open.network !== opening.network || open.storage !== opening.storage) changed = true;
       renewedUntilUs = Math.min(renewedUntilUs, facts.renewedUntilUs);
       continue;
     }
-    if (isGateClosed(facts, nowUs)) continue;
+    if (isGateClosed(facts, nowUs) || facts.runsOnUnder !== null) continue;
     wakeAt(context, facts.openUntilUs);
-    // All earlier openings with an end expire within a token of the start. Until lease and gates are known, they are
-    // left to expire.
+    // Until lease and gates are known, the openings of an earlier incarnation are left to expire.
     if (leaseVerdict(state, nowUs) === "pending" || !state.gatesSeen) continue;
     const waits = renewal?.overtaken === true && renews(renewal, vm);
     if (!waits) close.push(vm);
@@ -180,6 +221,16 @@ export function planGates(context: VmContext): void {
     }
   }
   planRenewal(context, wanted, changed, renewedUntilUs);
+  planTableCheck(context);
+}
+
+/** Only a renewal or a close notices that the tables were deleted. So while VMs run on, a close of no VM is repeated. */
+function planTableCheck(context: VmContext): void {
+  const { state, nowUs } = context;
+  if (activeVms(state).every(({ runsOnUnder }) => runsOnUnder === null)) return;
+  if (waitsUntil(context, (state.tablesCheckedAtUs ?? 0) + state.config.tokenUs / 4)) return;
+  if (state.operations["gates"] !== undefined) return;
+  if (orderStep(context, "shut", { kind: "shut-gates", vms: [] })) state.tablesCheckedAtUs = nowUs;
 }
 
 function planRenewal(
@@ -205,10 +256,10 @@ function planRenewal(
   const step = { kind: "renew-gates" as const, open: wanted, leaseEndUs: endUs, permitUs: renewal.permitUs };
   if (!orderStep(context, "gates", step)) return;
   count(context, "gate_renewals");
-  for (const { vm, storage, endless } of wanted) {
+  for (const { vm, storage, endless, graceUs = 0 } of wanted) {
     const facts = factsFor(state, vm);
     // From now on the gate may be open, whatever the outcome of the renewal.
-    facts.openUntilUs = Math.max(facts.openUntilUs, endless === true ? ENDLESS_US : endUs);
+    facts.openUntilUs = Math.max(facts.openUntilUs, endless === true ? ENDLESS_US : endUs + graceUs);
     if (endless === true) facts.endlessDueUs = Math.max(facts.endlessDueUs, endUs);
     if (storage) facts.storage = "in-use";
   }

@@ -59,7 +59,7 @@ export function beginToLeave(
   if (!some || stopsCluster === true) return;
   const seconds = Math.round(leftUs / 1_000_000);
   const staysText = keepsLocal
-    ? "; those that cannot be live-migrated keep running, without network or shared storage, until it is back"
+    ? "; those that cannot be live-migrated keep running until it is back, but soon lose network and shared storage"
     : "";
   const message = `This host is being stopped. Within ${seconds} s its VMs are moved to other hosts, or shut down if that is not possible${staysText}.`;
   context.recordReason("HOST_LEAVING", message, { seconds });

@@ -33,6 +33,15 @@ function isClosureNoted({ open, openUntilUs, quietSinceUs, storage }: VmFacts, n
 
 function hasTraceOfRun(facts: VmFacts): boolean {
   const { confirmed, joinedFor, outInTerm, migration, failure, health, backup, clockLagUs } = facts;
-  const trace = confirmed ?? joinedFor ?? outInTerm ?? migration ?? failure ?? health ?? backup ?? clockLagUs;
+  const trace =
+    confirmed ??
+    facts.runsOnUnder ??
+    joinedFor ??
+    outInTerm ??
+    migration ??
+    failure ??
+    health ??
+    backup ??
+    clockLagUs;
   return trace !== undefined || facts.wasFoundOpen || facts.isQueued === true;
 }

@@ -22,6 +22,8 @@ export interface GateOpening {
   storage: boolean;
   /** The opening outlasts the lease, until a later renewal or a close replaces it. */
   endless?: true;
+  /** The opening outlasts the lease by this long. */
+  graceUs?: number;
 }
 
 /** A VM on this host that is fenced by its storage. */

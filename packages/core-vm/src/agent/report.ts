@@ -15,11 +15,13 @@ import {
   runsUnprotected,
   type VmFacts,
   type VmContext,
+  type VmHostState,
 } from "./state.ts";
 import { hasStep, isBlockedByGate } from "./blocked.ts";
 import { healthReport } from "./guest-health.ts";
 import { staysBehind } from "./host-stop.ts";
 import { isUnguarded } from "./watchdog.ts";
+import { graceIn } from "../lease-grace.ts";
 import { isGated, samePlacement } from "../placement.ts";
 import { repeatUs, hasFailed, isEmpty, sortedKeys, waitsUntil, wakeAt } from "@quorate/core-step";
 import { migrationReport } from "./migration.ts";
@@ -69,6 +71,7 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
     ...(state.network.used.length === 0 ? {} : { bridges: [...state.network.used] }),
     ...(state.unmanaged?.length ? { unmanaged: [...state.unmanaged] } : {}),
     ...(namesakes.length > 0 && { namesakes }),
+    ...(state.grace.isConfirmed && { graceEpoch: state.grace.times?.epoch }),
     watchdogUs: state.config.watchdogUs,
     ...(isHypervisorSilent(context) ? { hypervisorSilent: true } : {}),
     ...(state.leaving === null ? {} : { leaving: true }),
@@ -104,6 +107,7 @@ function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | 
   };
   const cutOff = state.network.cutOff[vm] ?? [];
   if (wasOut && facts.outInTerm !== null) report.outInTerm = facts.outInTerm;
+  if (facts.runsOnUnder !== null) report.runsOn = true;
   if (isUnguarded(context, facts)) report.unguarded = true;
   if (instance.held === true) report.held = true;
   if (instance.pausedBy !== undefined) report.pausedBy = instance.pausedBy;
@@ -158,7 +162,7 @@ function isReceptive({ state }: VmContext, facts: VmFacts): boolean {
 /**
  * Returns the term under which this host, while out of the view, holds nothing that the placements do not give it, or
  * null. That requires closed gates, relocated instances destroyed, retained instances paused, and old connections
- * reset.
+ * reset. A retained instance may instead run on under its lease grace.
  */
 export function cleanUnderTerm(context: VmContext): number | null {
   const { state, nowUs } = context;
@@ -166,21 +170,26 @@ export function cleanUnderTerm(context: VmContext): number | null {
   if (grant === null || !grant.out || state.instancesSeenAtUs === null) return null;
   // An unprotected VM is exempt: either it was given to no other host, or the master lists this host among the strays.
   const facts = Object.values(state.vms).filter((each) => !isUnprotected(each));
-  if (!facts.every((each) => isGateClosed(each, nowUs))) return null;
+  if (!facts.every((each) => isGateClosed(each, nowUs) || runsOnWithConsent(state, each))) return null;
   if (state.operations["gates"] !== undefined) return null;
   // An unmanaged domain may be a VM whose record was lost, and whose gate is still open.
   if (hasDisputedDomain(state) || (!state.gatesSeen && !isEmpty(state.unmanagedDomains))) return null;
   const present = facts.filter((each) => hasStep(state, each) || each.instance !== null);
   if (present.length === 0) return grant.term;
   if (state.adopted.term !== grant.term || compareViews(state.adoptedView, grant.view) < 0) return null;
-  return present.every((each) => isRetainedAndPaused(context, each)) ? grant.term : null;
+  return present.every((each) => isSafelyRetained(context, each)) ? grant.term : null;
 }
 
-function isRetainedAndPaused(context: VmContext, facts: VmFacts): boolean {
+/** A master that knows of no grace takes a clean host's gates for closed. */
+function runsOnWithConsent({ assignment }: VmHostState, { vm, runsOnUnder }: VmFacts): boolean {
+  return runsOnUnder !== null && assignment?.grace !== undefined && graceIn(assignment.grace, vm) > 0;
+}
+
+function isSafelyRetained(context: VmContext, facts: VmFacts): boolean {
   const order = context.state.orders[facts.vm]?.order;
   if (order === undefined || order.kind === "destroy" || order.kind === "incoming") return false;
   if (!samePlacement(facts.instance?.placement, order.placement)) return false;
-  if (isPauseBlocked(context, facts)) return true;
+  if (facts.runsOnUnder !== null || isPauseBlocked(context, facts)) return true;
   const isPaused = facts.instance?.state === "paused" || facts.instance?.state === "incoming-complete";
   return isPaused && facts.storage === "clean" && !hasStep(context.state, facts);
 }

@@ -34,6 +34,7 @@ function mayKeepIdle(state: VmHostState, facts: VmFacts): boolean {
 export function retire(context: VmContext, facts: VmFacts, why: string): void {
   if (facts.instance === null) return;
   if (samePlacement(facts.confirmed, facts.instance.placement)) facts.confirmed = null;
+  facts.runsOnUnder = null;
   if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
   if (facts.instance.state === "migrating") {
     cancelMigration(context, facts);

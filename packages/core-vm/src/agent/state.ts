@@ -1,4 +1,6 @@
+import { LONGEST_VM_LEASE_US } from "@quorate/contracts";
 import type {
+  HostGrace,
   InstanceCondition,
   InstanceFailure,
   InstanceReport,
@@ -108,6 +110,8 @@ export interface VmFacts {
   } | null;
   /** The placement that a master confirmed during the current lease. It becomes null as soon as the lease lapses. */
   confirmed: PlacementName | null;
+  /** The placement that was confirmed when the lease lapsed, for as long as the gate stays open under its lease grace. */
+  runsOnUnder: PlacementName | null;
   /** The host was, or may have been, out of the view since the instance was last confirmed. */
   wasOut: boolean;
   /** The term in which `wasOut` became true. Null if `wasOut` is false or the term is unknown. */
@@ -118,9 +122,10 @@ export interface VmFacts {
   endlessDueUs: number;
   /** When an operator asked this incarnation to make the VM unprotected. */
   unprotectAtUs: number | null;
-  /** What the last renewal opened. The gate is certain to stay so until `renewedUntilUs`. */
+  /** What the last renewal opened. The gate is certain to stay so until `graceUs` after `renewedUntilUs`. */
   open: { network: boolean; storage: boolean };
   renewedUntilUs: number;
+  graceUs: number;
   /** The last opening has no end. */
   isEndless: boolean;
   /** Since when the gate has passed nothing. Earlier traffic has settled `storageSettleUs` later. */
@@ -225,6 +230,8 @@ export interface VmHostState extends StepLedger<VmStep> {
   grant: VmGrant | null;
   /** Grants stamped up to this time are void. */
   voidUntilUs: number;
+  /** The lease grace that a master has given, and since when. It is confirmed once no gate exceeds it. */
+  grace: { readonly times: HostGrace | null; readonly sinceUs: number; readonly isConfirmed: boolean };
   adopted: PlacementName;
   adoptedView: ViewName;
   /** The assignment that `adopted` names. The master repeats it without its body. */
@@ -245,6 +252,7 @@ export interface VmHostState extends StepLedger<VmStep> {
   savedArrivals: NonNullable<VmInventory["arrivals"]>;
   instancesSeenAtUs: number | null;
   gatesSeen: boolean;
+  tablesCheckedAtUs?: number;
   instancesStale: boolean;
   /** Until this time, an inspection may be waiting behind another tool's start. */
   toolStartUntilUs?: number;
@@ -309,6 +317,7 @@ export function createVmHostState(
     startedAtUs: nowUs,
     grant: null,
     voidUntilUs: nowUs,
+    grace: { times: null, sinceUs: nowUs, isConfirmed: false },
     adopted: { term: 0, number: 0 },
     adoptedView: { term: 0, number: 0 },
     assignment: null,
@@ -340,6 +349,7 @@ export function createVmHostState(
   for (const record of records) {
     const facts = Object.assign(newFacts(state, record.vm), { record, saved: record });
     state.vms[record.vm] = facts;
+    if (record.released === null) facts.openUntilUs = nowUs + LONGEST_VM_LEASE_US;
     if (record.unprotected !== undefined && record.unprotected.stage !== "asked")
       facts.openUntilUs = ENDLESS_US;
   }
@@ -363,15 +373,17 @@ function newFacts(state: VmHostState, vm: VmId): VmFacts {
     saved: null,
     instance: null,
     confirmed: null,
+    runsOnUnder: null,
     wasOut: false,
     outInTerm: null,
-    // An earlier incarnation may have opened the gate, but no lease is longer than a token.
+    // An earlier incarnation may have opened the gate, but only one under a stored placement has a lease grace.
     openUntilUs: state.startedAtUs + state.config.tokenUs,
     endlessDueUs: state.startedAtUs + state.config.tokenUs,
     unprotectAtUs: null,
     quietSinceUs: state.startedAtUs,
     open: { network: false, storage: false },
     renewedUntilUs: 0,
+    graceUs: 0,
     isEndless: false,
     storage: "dirty",
     hasLeftovers: true,

@@ -17,6 +17,7 @@ import { takeExtensions } from "./extensions.ts";
 import { setIdleVmsAside } from "./idle.ts";
 import { planInspection } from "./inspection.ts";
 import { planInstances } from "./instances.ts";
+import { confirmGrace, setGrace } from "./lease-grace.ts";
 import { noteLapses, planGates } from "./gates.ts";
 import type { GuestEvent } from "./guest-facts.ts";
 import { planHealth, takeGuestEvent } from "./guest-health.ts";
@@ -24,7 +25,6 @@ import { cleanUnderTerm, planReport } from "./report.ts";
 import { type GateOpening, type InstanceEnd, instanceKey, type VmOutcome } from "./operations.ts";
 import {
   cloneHostState,
-  ENDLESS_US,
   factsFor,
   leaseVerdict,
   type VmContext,
@@ -110,7 +110,7 @@ export type VmHostInput =
  *
  * Guarantees (INV-3, INV-7): a VM's gate is opened, and the VM is started or resumed, only
  * - while the node lease is valid,
- * - after a master, in a term that this incarnation accepts, has confirmed the placement since the last lapse,
+ * - after a master, in a term that this incarnation accepts, has confirmed the placement since the gate last expired,
  * - for the instance of that placement,
  * - with its record on disk and all older connections to its storage reset.
  *
@@ -133,6 +133,7 @@ export function stepVmHost(
   planInstances(context);
   planWatchdog(context);
   planGates(context);
+  confirmGrace(context);
   planInspection(context);
   context.state.cleanUnderTerm = cleanUnderTerm(context);
   // `forgetWatchdogFailures` decides about those of the watchdog.
@@ -222,7 +223,8 @@ function take(context: VmContext, input: VmHostInput): void {
       state.voidUntilUs = nowUs;
       for (const facts of Object.values(state.vms)) {
         // After the jump it is unknown when the kernel will close the gate.
-        if (facts.openUntilUs !== ENDLESS_US) facts.openUntilUs = nowUs + state.config.tokenUs;
+        facts.openUntilUs = Math.max(facts.openUntilUs, nowUs + state.config.tokenUs);
+        facts.graceUs = 0;
         facts.endlessDueUs = nowUs + state.config.tokenUs;
       }
       return;
@@ -260,6 +262,7 @@ function takeAssignment(context: VmContext, assignment: VmAssignment): void {
   if (state.leaving !== null && assignment.clears === true)
     state.leaving = { ...state.leaving, acknowledgedAtUs: nowUs };
   takeMarks(state, assignment);
+  if (lease) setGrace(context, assignment.grace ?? null);
   // An assignment without orders asks for a report, which is due even if nothing has changed.
   if (assignment.orders.length === 0) state.lastReport = null;
   const orders = retainedIncomingOrders(state);

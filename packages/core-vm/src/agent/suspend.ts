@@ -44,6 +44,8 @@ export function suspendUnconfirmed(context: VmContext, facts: VmFacts): void {
   const { state, nowUs } = context;
   const { instance, record } = facts;
   if (instance === null || facts.confirmed !== null || !state.gatesSeen) return;
+  // No master could hand the VM over to the target, so it would stay paused there.
+  if (facts.runsOnUnder !== null && instance.state === "migrating") cancelMigration(context, facts);
   if (leaseVerdict(state, nowUs) === "pending" || !isGateClosed(facts, nowUs)) return;
   // It gets its record only under a lease, and the host gets no lease before this reset.
   if (instance.state === "incoming-complete" && facts.storage === "dirty")

@@ -1,5 +1,5 @@
 /** What every host knows about the cluster's VMs: the hosts' reports, the replica and the cluster's records (ADR 71). */
-import type { DesiredVm, NodeId, VmId, VmRecord, VmReport } from "@quorate/contracts";
+import type { DesiredVm, LeaseGrace, NodeId, VmId, VmRecord, VmReport } from "@quorate/contracts";
 
 /** A record and the host that stores it. */
 export interface StoredRecord {
@@ -18,7 +18,12 @@ export interface ClusterVms {
   /** The hosts' records, as the replica has them. */
   readonly replica: readonly StoredRecord[];
   /** The cluster's committed records, as the master of `term` provided them. Absent if the shell does not supply them. */
-  readonly desired?: { readonly vms: DesiredVms; readonly term: number };
+  readonly desired?: {
+    readonly vms: DesiredVms;
+    readonly term: number;
+    /** Absent if none has been committed, and null if this version cannot read it. */
+    readonly grace?: LeaseGrace | null;
+  };
 }
 
 export function createClusterVms(): ClusterVms {

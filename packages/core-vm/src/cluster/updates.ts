@@ -1,5 +1,12 @@
 /** The changes of `ClusterVms`. Each returns the next revision, or the same object if nothing has changed. */
-import { type DesiredVm, isSameJson, type VmId, type VmRecord, type VmReport } from "@quorate/contracts";
+import {
+  type DesiredVm,
+  isSameJson,
+  type LeaseGrace,
+  type VmId,
+  type VmRecord,
+  type VmReport,
+} from "@quorate/contracts";
 import type { ClusterVms, StoredRecord } from "./cluster-vms.ts";
 import { byName, carryIndex } from "./vm-index.ts";
 
@@ -45,17 +52,22 @@ export function withReplica(cluster: ClusterVms, replica: readonly StoredRecord[
 /** Entries of the cluster's records, from the master of `term`. `isComplete` means that there are no others. */
 export interface DesiredUpdate {
   readonly changed: readonly DesiredVm[];
+  /** Set if that record is among them. It is null if it cannot be read. */
+  readonly grace?: LeaseGrace | null | undefined;
   readonly isComplete: boolean;
   readonly term: number;
 }
 
 export function withDesiredVms(
   cluster: ClusterVms,
-  { changed, isComplete, term }: DesiredUpdate,
+  { changed, grace: newGrace, isComplete, term }: DesiredUpdate,
 ): ClusterVms {
-  if (!isComplete && changed.length === 0 && cluster.desired?.term === term) return cluster;
+  const isEmpty = changed.length === 0 && newGrace === undefined;
+  if (!isComplete && isEmpty && cluster.desired?.term === term) return cluster;
+  const grace = isComplete || newGrace !== undefined ? newGrace : cluster.desired?.grace;
   const entries = Object.fromEntries(changed.map((each) => [each.record.vm, each]));
   const vms = isComplete ? entries : { ...cluster.desired?.vms, ...entries };
-  const next = { ...cluster, revision: cluster.revision + 1, desired: { vms, term } };
+  const desired = { vms, term, ...(grace !== undefined && { grace }) };
+  const next = { ...cluster, revision: cluster.revision + 1, desired };
   return isComplete ? next : carryIndex(cluster, next, { vms: Object.keys(entries) });
 }

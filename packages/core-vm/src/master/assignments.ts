@@ -9,6 +9,7 @@ import {
 } from "@quorate/contracts";
 import { repeatUs, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
+import { graceFieldFor } from "./lease-grace.ts";
 import { ordersByHost } from "./orders.ts";
 import { answered, instanceAt, isLeaving } from "./queries.ts";
 import type { RelocatorContext, SentAssignment, SentPlacement } from "./state.ts";
@@ -29,7 +30,8 @@ function sendIfChanged(context: RelocatorContext, report: VmReport, orders: VmOr
   const { masterState, quorumStatus, nowUs } = context;
   const { node, incarnation } = report;
   const { view } = quorumStatus;
-  const body = { ...(isLeaving(context, node) ? { clears: true } : {}), ...marksFor(context, node), orders };
+  const clears = isLeaving(context, node) ? { clears: true } : {};
+  const body = { ...clears, ...marksFor(context, node), ...graceFieldFor(context, node), orders };
   const isUnconfirmed = orders.some(
     ({ vm, kind }) => kind !== "destroy" && instanceAt(context, node, vm)?.confirmed === false,
   );

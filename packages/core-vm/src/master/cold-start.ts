@@ -3,7 +3,7 @@ import type { NodeId } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { isReplicated } from "./disk-copies.ts";
-import { isFenced, isLeaving, mayBeBooting, reportOf } from "./queries.ts";
+import { bootGraceEndUs, isFenced, isLeaving, mayBeBooting, reportOf } from "./queries.ts";
 import { block, type RelocatorContext } from "./state.ts";
 
 /** Whether the VM waits for its last host to boot. If so, it notes that as the reason. */
@@ -24,7 +24,7 @@ export function hostBeforeBoot(
   { node, record }: StoredRecord,
 ): NodeId | undefined {
   const { term } = record.placement;
-  return term > 0 && term < context.masterState.term && context.nowUs < graceEndUs(context)
+  return term > 0 && term < context.masterState.term && context.nowUs < bootGraceEndUs(context)
     ? node
     : undefined;
 }
@@ -42,9 +42,5 @@ function isJoining(context: RelocatorContext, stored: StoredRecord): boolean {
   const heardUs = node === config.node ? context.nowUs : heardAtUs[node];
   if (heardUs === undefined) return false;
   // Membership reports these times only once per token.
-  return waitsUntil(context, Math.min(heardUs + 2 * config.tokenUs, graceEndUs(context)));
-}
-
-function graceEndUs({ state: { config } }: RelocatorContext): number {
-  return config.bootedAtUs + config.bootGraceUs;
+  return waitsUntil(context, Math.min(heardUs + 2 * config.tokenUs, bootGraceEndUs(context)));
 }

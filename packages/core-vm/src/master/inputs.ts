@@ -125,8 +125,9 @@ function takeQuorumStatus(state: RelocatorState, quorumStatus: VmQuorumStatus): 
   )
     return "none";
   state.quorumStatus = quorumStatus;
-  const { stampUs, masterLeaseEndUs } = quorumStatus;
-  const isRenewal = known !== null && isSameJson({ ...known, stampUs, masterLeaseEndUs }, quorumStatus);
+  const { stampUs, masterLeaseEndUs, viewHeldAtUs } = quorumStatus;
+  const isRenewal =
+    known !== null && isSameJson({ ...known, stampUs, masterLeaseEndUs, viewHeldAtUs }, quorumStatus);
   return isRenewal ? "none" : "now";
 }
 

@@ -20,7 +20,8 @@ export function vmsNotRunning(state: RelocatorState, nowUs: number): VmId[] {
     const { owner } = entry.state;
     const instance =
       owner !== null && isCurrent(owner) ? context.known.at.get(owner)?.instances.get(vm) : undefined;
-    const isConnected = instance?.confirmed === true || instance?.unprotected === true;
+    const isConnected =
+      instance?.confirmed === true || instance?.runsOn === true || instance?.unprotected === true;
     const runs = instance?.state === "migrating" || (instance?.state === "running" && isConnected);
     return newest.record.wanted === "running" && !runs ? vm : [];
   });

@@ -11,6 +11,7 @@ import {
 import { desiredOf } from "../desired.ts";
 import { samePlacement } from "../placement.ts";
 import { holdsNone, isFenced, isFencedFor, isRemoved, newestRecord, possibleHolders } from "./queries.ts";
+import { hasGraceEnded } from "./lease-grace.ts";
 import { entryNamed } from "./readiness.ts";
 import type { RelocatorContext } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
@@ -150,9 +151,8 @@ export function openOverlapsOf(
 
 /** Returns the running domains whose images are still being read. Those of a fenced host may never be known. */
 export function unreadUsers(context: RelocatorContext): DiskUser[] {
-  return indexOf(context).unread.filter(
-    (user) => !isFenced(context, user.node) && openOn(context, user, false) !== null,
-  );
+  const isLost = ({ node, name }: DiskUser) => isFenced(context, node) && hasGraceEnded(context, node, name);
+  return indexOf(context).unread.filter((user) => !isLost(user) && openOn(context, user, false) !== null);
 }
 
 /**

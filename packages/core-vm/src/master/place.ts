@@ -20,9 +20,9 @@ import {
   possibleHolders,
   holdsNone,
   isFenced,
-  isFencedFor,
   isLeaving,
   isTooOld,
+  needsNoMoreProof,
   newestRecord,
   reportOf,
   settledAtUs,
@@ -355,7 +355,10 @@ function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): v
   changeState(context, entry, { name: "placed", owner: node });
 }
 
-/** Whether every host outside `but` is known to hold no instance of the VM, or is fenced for it. */
+/**
+ * Whether every host outside `but` is known to hold no instance of the VM, or is fenced for it. The VM has an owner, which
+ * got it only after the lease grace of any earlier one, so no grace is awaited.
+ */
 export function isFreeBut(
   context: RelocatorContext,
   vm: VmId,
@@ -363,6 +366,6 @@ export function isFreeBut(
   but: readonly NodeId[],
 ): boolean {
   return context.nodes.every(
-    (node) => but.includes(node) || holdsNone(context, node, vm) || isFencedFor(context, node, record),
+    (node) => but.includes(node) || holdsNone(context, node, vm) || needsNoMoreProof(context, node, record),
   );
 }

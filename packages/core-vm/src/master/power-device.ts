@@ -9,9 +9,9 @@ import { awaitedHosts } from "./relocate-after.ts";
 import type { OffAttempt, RelocatorState, RelocatorContext } from "./state.ts";
 import {
   answered,
-  possibleHolders,
+  holdsNone,
   isFenced,
-  isFencedFor,
+  needsNoMoreProof,
   isGatedEverywhere,
   knownVms,
   mayBeBooting,
@@ -113,10 +113,11 @@ function hostsInTheWay(context: RelocatorContext): Map<NodeId, VmId[]> {
     // The VM keeps running on a host that is expected back. A power-off would end it and all other VMs there.
     if (isAwaited(context, newest)) continue;
     const { record } = newest;
-    const inTheWay =
-      entry === undefined
-        ? context.nodes.filter((node) => !answered(context, node) && !isFencedFor(context, node, record))
-        : possibleHolders(context, vm, record);
+    const isCleared = (node: NodeId) =>
+      entry === undefined ? answered(context, node) : holdsNone(context, node, vm);
+    const inTheWay = context.nodes.filter(
+      (node) => !isCleared(node) && !needsNoMoreProof(context, node, record),
+    );
     if (inTheWay.length === 0 || !inTheWay.every((node) => isFenced(context, node))) continue;
     holders.set(vm, inTheWay);
     waiting.push(planVmOf(context, entry ?? entryOf(vm, null, FIRST_PLACEMENT), newest));

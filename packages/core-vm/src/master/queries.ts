@@ -22,6 +22,7 @@ import {
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { isGated, samePlacement } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
+import { graceEndUs, hasGraceEnded } from "./lease-grace.ts";
 import { migrationOf } from "./vm-state.ts";
 
 /** Whether a host has accepted an assignment of this mastership, and so will obey no older one. */
@@ -99,11 +100,23 @@ export function isGatedEverywhere({ known, nodes }: RelocatorContext, record: Vm
   return isGated(record) && !nodes.some((node) => isTooOld(known, node, record));
 }
 
+/** Whether the host is fenced for this particular VM, whose lease grace has ended too. */
+export function isFencedFor(context: RelocatorContext, node: NodeId, record: VmRecord | null): boolean {
+  if (!needsNoMoreProof(context, node, record)) return false;
+  return isFencedByProof(context, node, record) || hasGraceEnded(context, node, record?.vm ?? null);
+}
+
+/** A gated VM waits for its grace even if the host is said to be off, so that a wrong proof cannot make it run twice. */
+function isFencedByProof(context: RelocatorContext, node: NodeId, record: VmRecord | null): boolean {
+  if (record === null || context.masterState.proofs[node] === undefined) return false;
+  return !isGated(record) || unprotectedOn(context, record.vm) === node;
+}
+
 /**
- * Whether the host is fenced for this particular VM. A VM that is not gated needs proof that the host is off or was
+ * Whether the host is fenced for the VM, or will be when the lease grace ends. A VM that is not gated needs proof that the host is off or was
  * reset; an unprotected VM, or one for which the host is too old, needs proof that it is off.
  */
-export function isFencedFor(context: RelocatorContext, node: NodeId, record: VmRecord | null): boolean {
+export function needsNoMoreProof(context: RelocatorContext, node: NodeId, record: VmRecord | null): boolean {
   if (!isFenced(context, node)) return false;
   if (record === null || context.masterState.proofs[node] !== undefined) return true;
   if (unprotectedOn(context, record.vm) === node) return false;
@@ -232,9 +245,20 @@ export function managedVms({
  * still be booting.
  */
 export function mayBeBooting(context: RelocatorContext, node: NodeId): boolean {
-  const { seen, cluster, config } = context.state;
+  const { seen, cluster } = context.state;
   if (seen.includes(node) || cluster.reports[node] !== undefined) return false;
-  return waitsUntil(context, config.bootedAtUs + config.bootGraceUs);
+  return waitsUntil(context, bootGraceEndUs(context));
+}
+
+/** After a power failure, a switch may take longer to boot than the hosts, which then appear one by one. */
+export function bootGraceEndUs({ state: { config }, quorumStatus: { outage } }: RelocatorContext): number {
+  const endUs = config.bootedAtUs + config.bootGraceUs;
+  return outage !== undefined && outage.fromUs < endUs ? outage.untilUs + config.bootGraceUs : endUs;
+}
+
+/** When the last long loss of quorum ended, or 0. No fence depends on it. */
+export function quorumBackAtUs({ quorumStatus }: RelocatorContext): number {
+  return quorumStatus.outage?.untilUs ?? 0;
 }
 
 /**
@@ -271,6 +295,16 @@ export function possibleStrays(state: RelocatorState): NodeId[] {
   );
 }
 
+/** Returns the hosts outside the view whose VMs run on under their lease grace. It is empty on a node that is not master. */
+export function hostsRunningOn({
+  masterState,
+  quorumStatus,
+  cluster: { reports },
+}: RelocatorState): NodeId[] {
+  const absent = masterState === null ? [] : (quorumStatus?.fences ?? []).map(({ node }) => node);
+  return absent.filter((node) => reports[node]?.copies.some(({ runsOn }) => runsOn === true) === true);
+}
+
 /**
  * Returns the names of all managed VMs, sorted. A domain that merely runs on a host, without a record, is not included.
  */
@@ -297,6 +331,11 @@ export function settledAtUs(context: RelocatorContext, vm: VmId): number {
     );
     const sentUntilUs = gated || ends.length === 0 ? atUs : Math.max(atUs, Math.min(...ends));
     untilUs = Math.max(untilUs, sentUntilUs + context.state.config.storageSettleUs);
+  }
+  for (const node of context.nodes) {
+    if (!isFenced(context, node) || holdsNone(context, node, vm)) continue;
+    const endUs = isFencedByProof(context, node, newest?.record ?? null) ? 0 : graceEndUs(context, node, vm);
+    if (endUs > 0) untilUs = Math.max(untilUs, endUs + context.state.config.storageSettleUs);
   }
   for (const [node, { atUs }] of Object.entries(context.masterState.proofs)) {
     if (!gated && isRemoved(context, Number(node)))

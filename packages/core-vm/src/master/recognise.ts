@@ -14,8 +14,8 @@ import {
   answered,
   instanceAt,
   isFenced,
-  isFencedFor,
   knownVms,
+  needsNoMoreProof,
   newestRecord,
   recordAt,
   reportOf,
@@ -95,10 +95,13 @@ function findOwner(context: RelocatorContext, vm: VmId): Found | null {
       ? []
       : [{ node, instance, placement: instance.placement }];
   });
-  // A confirmed instance has had an unbroken lease since a master confirmed it, so no other host can have been given
-  // the VM.
+  // The gate of such an instance has been open since a master confirmed it, so no other host can have been given the VM.
   const intact = instances.filter(({ node, instance }) => isIntact(context, node, instance));
-  const live = intact.find(({ node, instance }) => instance.confirmed && !isFenced(context, node));
+  const live = intact.find(({ node, instance, placement }) =>
+    instance.runsOn === true
+      ? comparePlacements(placement, known) >= 0
+      : instance.confirmed && !isFenced(context, node),
+  );
   if (live !== undefined) return foundAt(live, "it has been running there without interruption");
   const best = intact.sort((left, right) => comparePlacements(right.placement, left.placement))[0];
   const newer = best !== undefined && comparePlacements(best.placement, known) >= 0;
@@ -117,7 +120,7 @@ function findOwner(context: RelocatorContext, vm: VmId): Found | null {
   }
   if (newest !== null && !answered(context, newest.node) && waitForReturn(context, newest)) return null;
   const open = nodes.filter(
-    (node) => !answered(context, node) && !isFencedFor(context, node, newest?.record ?? null),
+    (node) => !answered(context, node) && !needsNoMoreProof(context, node, newest?.record ?? null),
   );
   const silent = open[0];
   if (silent !== undefined) {

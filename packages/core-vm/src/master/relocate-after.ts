@@ -4,7 +4,7 @@
  */
 import type { NodeId, VmRecord } from "@quorate/contracts";
 import { block, type Fence, type RelocatorConfig, type RelocatorContext } from "./state.ts";
-import { instanceAt, isSpent, resetAtUs } from "./queries.ts";
+import { instanceAt, isSpent, quorumBackAtUs, resetAtUs } from "./queries.ts";
 import { isGated } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
 
@@ -26,7 +26,7 @@ export function isHostAwaited(context: RelocatorContext, node: NodeId, record: V
   if (waitUs === 0 || record.wanted !== "running") return false;
   const fence = context.quorumStatus.fences.find((each) => each.node === node);
   if (fence === undefined || isGone(context, fence, record)) return false;
-  const endUs = lastHeartbeatUs(context, fence) + waitUs;
+  const endUs = Math.max(lastHeartbeatUs(context, fence), quorumBackAtUs(context)) + waitUs;
   if (waitsUntil(context, endUs)) return true;
   // A host that is back in time must not lose its VMs while it waits for its readmission.
   const { returning } = fence;
@@ -39,7 +39,10 @@ export function waitForHost(context: RelocatorContext, node: NodeId, record: VmR
   if (!isHostAwaited(context, node, record)) return false;
   const { vm } = record;
   const seconds = relocateAfterUs(context.state.config, record) / 1_000_000;
-  const message = `${vm} waits for node ${node} to return, until ${seconds} s after its last heartbeat (relocate_after), so that it can resume with its memory.`;
+  const fence = context.quorumStatus.fences.find((each) => each.node === node);
+  const isAnew = fence !== undefined && quorumBackAtUs(context) > lastHeartbeatUs(context, fence);
+  const since = isAnew ? "the quorum came back" : "its last heartbeat";
+  const message = `${vm} waits for node ${node} to return, until ${seconds} s after ${since} (relocate_after), so that it can resume with its memory.`;
   block(context, vm, WAITS_FOR_HOST, message, node);
   return true;
 }

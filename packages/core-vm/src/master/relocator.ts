@@ -16,6 +16,8 @@ import { balance } from "./balance/automatic.ts";
 import { beginMoves } from "./begin-moves.ts";
 import { reviewGuests } from "./guest-restarts.ts";
 import { orderShutdowns } from "./start-order.ts";
+import { reviseGrace } from "./grace-changes.ts";
+import { hostsWithGrace, noteLeaseEnds } from "./lease-grace.ts";
 import { reviewAll } from "./review.ts";
 import {
   copyMasterState,
@@ -101,6 +103,7 @@ function makePass(
     const message = `This node is the new master (term ${term}). It will start no VM until it knows what runs on each host.`;
     context.recordReason("VM_REIGN", message, { term });
   }
+  noteLeaseEnds(context);
   reviewProofs(context);
   if (input.kind === "confirm-off") confirmOff(context, input);
   if (input.kind === "power-off") takeAttempt(context, input);
@@ -124,6 +127,7 @@ function makePass(
   clearStoppingHosts(context);
   orderShutdowns(context);
   if (keepsVmsUp) askDevices(context);
+  reviseGrace(context);
   sendChangedAssignments(context);
   markRelocated(context);
   dropBlocks(context);
@@ -156,11 +160,13 @@ function keepForLater(before: MasterState, input: RelocatorInput, nowUs: number)
 
 /**
  * Returns all hosts that may have an instance. A host that was removed from the node list is fenced for its gated VMs,
- * but may still run one that is not gated.
+ * but may still run one that is not gated or has a lease grace.
  */
-function nodesOf({ config, quorumStatus }: ActiveMasterState, known: VmIndex): NodeId[] {
+function nodesOf(state: ActiveMasterState, known: VmIndex): NodeId[] {
+  const { config, quorumStatus } = state;
   const absent = quorumStatus.fences.map(({ node }) => node);
-  const all = new Set([...config.nodes, ...quorumStatus.members, ...absent, ...ungatedHolders(known)]);
+  const others = [...absent, ...ungatedHolders(known), ...hostsWithGrace(state)];
+  const all = new Set([...config.nodes, ...quorumStatus.members, ...others]);
   return [...all].sort((left, right) => left - right);
 }
 
@@ -180,6 +186,7 @@ function newMasterState(term: number, isFirstOfTerm: boolean, nowUs: number): Ma
     moves: {},
     refusals: {},
     proofs: {},
+    leaseEnds: {},
     stoppingHosts: {},
     diskless: {},
     attempts: {},

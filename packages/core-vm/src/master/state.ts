@@ -1,6 +1,7 @@
 import type {
   ImageUse,
   Issuer,
+  LeaseGrace,
   MoveMark,
   MovePurpose,
   NodeId,
@@ -31,6 +32,8 @@ export interface RelocatorConfig {
   storageSettleUs: number;
   /** How long after its last heartbeat a lost host keeps those VMs that do not set their own `relocate_after`. */
   relocateAfterUs: number;
+  /** How long a VM waits on its host for a storage that does not serve it. Absent means for ever. */
+  storageTimeoutUs?: number | undefined;
   /** How long after this host's boot the master waits for hosts that it has not yet heard. */
   bootGraceUs: number;
   /** When this host's kernel started, on its CLOCK_MONOTONIC. */
@@ -54,6 +57,8 @@ export interface VmQuorumStatus {
   master: boolean;
   masterLeaseEndUs: number;
   view: ViewName;
+  /** The latest time at which the quorum-evaluator is known to have had this view. */
+  viewHeldAtUs: number;
   members: NodeId[];
   /** The hosts outside the view. A fence's `atUs` stays the same until the host is a member again. */
   fences: Fence[];
@@ -61,6 +66,8 @@ export interface VmQuorumStatus {
   disarmed: boolean;
   /** The votes that may be lost without losing the quorum. No more hosts than that may fail. */
   spareVotes?: number;
+  /** The last long loss of quorum. Hosts return from a common outage one by one, so their time begins anew at its end. */
+  outage?: QuorumMessage["outage"];
   /** Hosts that are short of disk, memory or CPU time. */
   unwell?: { node: NodeId; writes: boolean }[];
 }
@@ -236,6 +243,10 @@ export interface MasterState {
   refusals: Record<VmId, { to: NodeId; why: string }>;
   /** The hosts that are proven off, and so are fenced even for VMs that are not gated. */
   proofs: Record<NodeId, OffProof>;
+  /** When the lease of each lost host with a lease grace has ended. `view` is null once the host has left the node list. */
+  leaseEnds: Readonly<Record<NodeId, { readonly atUs: number; readonly view: ViewName | null }>>;
+  /** The last attempt to commit a lease grace. */
+  graceCommit?: { readonly epoch: number; readonly atUs: number };
   /** The stopping hosts, each with the time when this master learnt of it. */
   stoppingHosts: Record<NodeId, number>;
   /** The hosts whose disk takes no writes, and since when. */
@@ -321,6 +332,8 @@ export type RelocatorEffect =
   | { kind: "power-off"; node: NodeId; attempt: number }
   /** Asks the host's power device whether it is off, without switching anything. The `power-off` input answers it. */
   | { kind: "power-status"; node: NodeId; attempt: number }
+  /** Stores the record if the committed one has the epoch before it. It comes back with the `desired` input. */
+  | { kind: "commit-grace"; grace: LeaseGrace }
   /** The new master has ordered all relocations that it can, so the `relocated` marker may be written. */
   | { kind: "relocated"; term: number };
 

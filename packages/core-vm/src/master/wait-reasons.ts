@@ -1,9 +1,10 @@
 import { type NodeId, quotedForShell, type ReasonCode, type VmId } from "@quorate/contracts";
 import { hasUnprotected, unprotectedOn } from "./unprotected-marks.ts";
+import { isDesiredRead, waitsForDesired } from "./desired-holds.ts";
 import { awaitedHosts, waitForHost } from "./relocate-after.ts";
 import { block, type RelocatorContext } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
-import { isFenced, isRemoved, isTooOld, newestRecord, resetAtUs } from "./queries.ts";
+import { isFenced, isRemoved, isTooOld, needsNoMoreProof, newestRecord, resetAtUs } from "./queries.ts";
 import { waitsUntil } from "@quorate/core-step";
 
 export function waitFor(context: RelocatorContext, vm: VmId, node: NodeId, member: boolean): void {
@@ -47,7 +48,7 @@ export function waitForReturn(context: RelocatorContext, stored: StoredRecord): 
   const { node } = stored;
   const { vm } = stored.record;
   const seconds = AWAY_FOR_US / 1_000_000;
-  const message = `${vm} keeps running without network on node ${node} while Quorate restarts there. It will be started on another host if that takes longer than ${seconds} s.`;
+  const message = `${vm} keeps running on node ${node} while Quorate restarts there, perhaps without network. It will be started on another host if that takes longer than ${seconds} s.`;
   block(context, vm, WAITS_FOR_RETURN, message, node);
   return true;
 }
@@ -59,9 +60,11 @@ export function waitForReturn(context: RelocatorContext, stored: StoredRecord): 
 export function waitForHolders(context: RelocatorContext, vm: VmId, holders: readonly NodeId[]): void {
   const early = holders.find((node) => !isFenced(context, node));
   if (early !== undefined) return waitFor(context, vm, early, context.quorumStatus.members.includes(early));
+  const own = newestRecord(context, vm)?.record;
+  const unproven = holders.filter((each) => !needsNoMoreProof(context, each, own ?? null));
   // A host that needs a proof is named before one that its watchdog will reset anyway.
-  const node = holders.find((each) => resetAtUs(context, each, vm) === null) ?? holders[0];
-  if (node === undefined) return;
+  const node = unproven.find((each) => resetAtUs(context, each, vm) === null) ?? unproven[0];
+  if (node === undefined) return waitForGrace(context, vm, holders);
   const resetUs = resetAtUs(context, node, vm);
   const { masterState, state } = context;
   const wait = (code: ReasonCode, what: string, how: string) =>
@@ -77,7 +80,6 @@ export function waitForHolders(context: RelocatorContext, vm: VmId, holders: rea
     const how = `If that host is off, confirm it to have the VM started elsewhere: ${confirm}`;
     return wait("VM_NEEDS_HUMAN", what, how);
   }
-  const own = newestRecord(context, vm)?.record;
   const what =
     own !== undefined && isTooOld(context.known, node, own)
       ? `${vm} may still run on node ${node}, which is unreachable and has an older version that cannot fence the VM's storage.`
@@ -103,6 +105,17 @@ export function waitForHolders(context: RelocatorContext, vm: VmId, holders: rea
     what,
     `It waits until the host's power device reports that it is off.${lastFailure}`,
   );
+}
+
+function waitForGrace(context: RelocatorContext, vm: VmId, holders: readonly NodeId[]): void {
+  if (!isDesiredRead(context)) return void waitsForDesired(context, vm);
+  const stored = newestRecord(context, vm);
+  const isRunningThere = stored?.record.released === null && holders.includes(stored.node);
+  if (isRunningThere && waitForHost(context, stored.node, stored.record)) return;
+  const [node] = holders;
+  if (node === undefined) return;
+  const message = `${vm} waits: node ${node} is unreachable, and its VMs may still run there for a few seconds.`;
+  block(context, vm, "VM_OWNER_NOT_FENCED", message, node);
 }
 
 /**

@@ -43,7 +43,7 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
       ...quorumStatus.fences.filter(({ node }) => !down.includes(node)),
       ...down.map((node) => ({ node, verdict: "yes" as const, atUs: nowUs })),
       // The plan shows where the VMs are once they have stopped waiting for their hosts.
-    ].map((fence) => ({ ...fence, gone: true })),
+    ].map((fence) => ({ ...fence, gone: true, isOff: true })),
   };
   const context = forecastContext({ ...state, masterState, quorumStatus: supposed }, nowUs);
   const fenceWaitsMs = longestFenceWaitsMs(context);

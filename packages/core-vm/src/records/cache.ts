@@ -2,6 +2,8 @@
 import {
   type DesiredVm,
   DesiredVmSchema,
+  type LeaseGrace,
+  LeaseGraceSchema,
   type NodeId,
   type RecordEntry,
   type RecordsDelta,
@@ -26,6 +28,7 @@ const CATALOG_PREFIX = "snapshots/";
  * commit.
  */
 const DEFINITIONS_KEY = "vm-definitions";
+const GRACE_KEY = "lease-grace";
 const NO_VMS: DesiredVms = {};
 
 /** A new entry, with the text of its definition if the cluster's records do not have that yet. */
@@ -192,7 +195,7 @@ export class RecordsCache {
     this.#ref = delta === null ? null : { ...delta.ref };
     if (delta === null) this.#isStoredHere = false;
     if (!isComplete && changed.length === 0 && knownTerm === term) return null;
-    const { vms, replications, unreadable } = parseEntries(changed);
+    const { vms, replications, grace, unreadable } = parseEntries(changed);
     const versions = changed.map(({ value: _value, ...entry }) => [entry.key, entry] as const);
     this.#entries = updated(isComplete ? new Map() : this.#entries, versions);
     this.#replications = updated(isComplete ? new Map() : this.#replications, replications);
@@ -202,7 +205,7 @@ export class RecordsCache {
     const before = this.desired;
     const isNews = ({ record, serial }: DesiredVm) => serial > (desiredOf(before, record.vm)?.serial ?? 0);
     const news = wasFollowing ? vms.filter(isNews) : [];
-    this.#loop.toMaster({ kind: "desired", changed: vms, isComplete, term });
+    this.#loop.toMaster({ kind: "desired", changed: vms, grace, isComplete, term });
     return { news, unreadable };
   }
 
@@ -249,24 +252,33 @@ export class RecordsCache {
       writes: [writeOf(this.#entries, REPLICATION_PREFIX + record.id, record), ...commit.writes],
     };
   }
+
+  /** Returns null unless the cached record has the epoch before this one. */
+  graceCommitOf(grace: LeaseGrace): RecordsCommit | null {
+    if ((this.#loop.cluster.desired?.grace?.epoch ?? 0) !== grace.epoch - 1) return null;
+    return { writes: [writeOf(this.#entries, GRACE_KEY, grace)], texts: [], isOptional: true };
+  }
 }
 
 function parseEntries(entries: readonly RecordEntry[]) {
   const vms: DesiredVm[] = [];
   const replications: [string, Replication | null][] = [];
   const unreadable: { key: string; error: unknown }[] = [];
+  let grace: LeaseGrace | null | undefined;
   for (const { key, value } of entries) {
     const id = key.startsWith(REPLICATION_PREFIX) ? key.slice(REPLICATION_PREFIX.length) : null;
     try {
       if (key.startsWith(VM_PREFIX)) vms.push(DesiredVmSchema.parse(JSON.parse(value)));
+      else if (key === GRACE_KEY) grace = LeaseGraceSchema.parse(JSON.parse(value));
       else if (id !== null) replications.push([id, ReplicationSchema.parse(JSON.parse(value))]);
     } catch (error) {
       unreadable.push({ key, error });
       // A record that cannot be read must not be overwritten from its predecessor.
       if (id !== null) replications.push([id, null]);
+      if (key === GRACE_KEY) grace = null;
     }
   }
-  return { vms, replications, unreadable };
+  return { vms, replications, grace, unreadable };
 }
 
 /** Returns a copy with the changes, where null deletes a key. Without changes it returns the same map. */

@@ -1,6 +1,7 @@
 import type {
   NodeId,
   InstanceReport,
+  LeaseGrace,
   PlacementName,
   ReceivedReason,
   VmOrder,
@@ -34,12 +35,15 @@ export class MasterBench {
   asked: { node: NodeId; attempt: number }[] = [];
   /** The requests that only asked a power device for its host's state. */
   askedForStatus: { node: NodeId; attempt: number }[] = [];
+  /** The attempts to commit a lease grace. */
+  graces: LeaseGrace[] = [];
   codes: string[] = [];
   recorded: ReceivedReason[] = [];
   hosts = new Map<NodeId, { copies: InstanceReport[]; records: VmRecord[]; change: Partial<VmReport> }>();
   fences: VmQuorumStatus["fences"] = [];
   members: NodeId[] = [1, 2, 3];
   disarmed = false;
+  outage: VmQuorumStatus["outage"];
   unwell: NonNullable<VmQuorumStatus["unwell"]> = [];
   term = 2;
   /** The master acts on each input at once, as it does in a small cluster. */
@@ -82,6 +86,7 @@ export class MasterBench {
       if (effect.kind === "power-off") this.asked.push({ node: effect.node, attempt: effect.attempt });
       if (effect.kind === "power-status")
         this.askedForStatus.push({ node: effect.node, attempt: effect.attempt });
+      if (effect.kind === "commit-grace") this.graces.push(effect.grace);
       if (effect.kind === "statement") this.assignments.set(effect.assignment.to, effect.assignment);
     }
     if (!this.endsBatches || input.kind === "tick") return;
@@ -97,10 +102,12 @@ export class MasterBench {
         master: true,
         masterLeaseEndUs: this.nowUs + 990_000,
         view: { term: this.term, number: this.#view },
+        viewHeldAtUs: this.nowUs,
         members: this.members,
         fences: this.fences,
         disarmed: this.disarmed,
         unwell: this.unwell,
+        outage: this.outage,
         spareVotes: this.members.length - Math.floor(this.state.config.nodes.length / 2) - 1,
       },
     });

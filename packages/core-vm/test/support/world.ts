@@ -404,6 +404,7 @@ export class VmWorld {
         master: isMaster,
         masterLeaseEndUs: isMaster ? oracle.masterLeaseEndUs + host.offsetUs : 0,
         view: { ...nodeState.view },
+        viewHeldAtUs: stampUs,
         members: NODES.filter((node) => oracle.stateOf(node).member !== 0),
         fences: NODES.flatMap((node) => {
           const { fence, member } = oracle.stateOf(node);

@@ -55,9 +55,9 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "10000",
     description:
-      "How long a lost host keeps its VMs. If it returns within this time they resume with their memory; afterwards they are started on other hosts.",
+      "How long a lost host keeps its VMs. They run on there for most of this time, but at most 30 s, and keep their memory if it returns; afterwards they are started on other hosts.",
     formula:
-      "Counted from the host's last heartbeat. Skipped when the host is known to have left, rebooted or been switched off. With 0, VMs are started elsewhere as soon as the host is fenced. `quorate vm policy --relocate-after` sets it for one VM. The cluster address does not wait for it.",
+      "Counted from the host's last heartbeat, or from the end of a loss of quorum. Skipped when the host is known to have left, rebooted or been switched off. With 0, VMs are started elsewhere as soon as the host is fenced. `quorate vm policy --relocate-after` sets it for one VM. The cluster address does not wait for it.",
     tradeOff:
       "Longer, the VMs of a dead host are down for that much longer. Shorter, a brief network outage restarts them from their disks, as after a power loss.",
   },

@@ -5,7 +5,12 @@ import { NftTool } from "./nft-tool.ts";
 /** The set elements that make up some openings of one gate. Sets are named with their table, as in `ip quorate lease`. */
 export interface GateElements {
   readonly permitSet: string;
-  readonly sets: readonly { readonly set: string; readonly keys: readonly string[] }[];
+  /** `graceMs` is added to the timeout of the lease. */
+  readonly sets: readonly {
+    readonly set: string;
+    readonly keys: readonly string[];
+    readonly graceMs?: number;
+  }[];
 }
 
 /** Is told after each renewal how to find the elements that it has added for any of its openings. */
@@ -38,10 +43,11 @@ export class NftExtension {
   /** Deleting an element that is gone or has expired fails the whole transaction, as it does for the permit. */
   async extend({ permitSet, sets }: GateElements, permit: number, timeoutMs: number): Promise<boolean> {
     const lines = [`delete element ${permitSet} { ${permit} }`];
-    for (const { set, keys } of sets) {
+    for (const { set, keys, graceMs = 0 } of sets) {
       if (keys.length === 0) continue;
+      const timed = keys.map((key) => `${key} timeout ${timeoutMs + graceMs}ms`);
       lines.push(`delete element ${set} { ${keys.join(", ")} }`);
-      lines.push(`add element ${set} { ${keys.map((key) => `${key} timeout ${timeoutMs}ms`).join(", ")} }`);
+      lines.push(`add element ${set} { ${timed.join(", ")} }`);
     }
     return (await this.#nft.transact(lines)).kind === "done";
   }

@@ -86,9 +86,9 @@ class FakeVmFilter implements VmFilter {
     await this.#beforeTransaction();
     if (this.#kernel.storage === undefined || !this.#kernel.takePermit(permitNumber)) return NO_ENTRY;
     if (next !== null) this.#kernel.addPermit(next.number, next.timeoutMs);
-    const timeouts = openings.flatMap(({ gatedVm, network, storage, endless }) => {
+    const timeouts = openings.flatMap(({ gatedVm, network, storage, endless, graceMs }) => {
       const keys = [...(network ? tapsOf(gatedVm) : []), ...(storage ? [userOf(gatedVm)] : [])];
-      return keys.map((key) => [key, endless ? ENDLESS_DAYS * 86_400_000 : timeoutMs] as const);
+      return keys.map((key) => [key, endless ? ENDLESS_DAYS * 86_400_000 : timeoutMs + graceMs] as const);
     });
     this.#kernel.open(new Map(timeouts));
     return { kind: "done" };

@@ -8,6 +8,7 @@ import type { HostContext } from "../tools/host-context.ts";
 import { libvirtUserToRefuse } from "./network-ruleset.ts";
 import {
   type GatedResources,
+  graceMsOf,
   hookedTapsOf,
   type VmFilter,
   type VmReading,
@@ -83,8 +84,8 @@ export class LeaseVmGate implements VmGate {
   }
 
   renew(request: LeaseRequest & { readonly open: readonly VmOpening[] }): Promise<GateRenewal> {
-    const leased = request.open.filter(({ endless }) => endless !== true).map(({ vm }) => vm);
-    const closeIfLate = leased.length < request.open.length ? leased : undefined;
+    const leased = request.open.filter((each) => each.endless !== true && graceMsOf(each) === 0);
+    const closeIfLate = leased.length < request.open.length ? leased.map(({ vm }) => vm) : undefined;
     return this.#rule.renew({ ...request, closeIfLate }, (gated) => select(gated, request.open));
   }
 
@@ -161,11 +162,12 @@ function stillOpen({ open, unknownOpen }: VmReading, vmNames?: readonly string[]
 }
 
 function select({ gatedVms }: GatedResources, openings: readonly VmOpening[]): readonly SelectedOpening[] {
-  return openings.map(({ vm, network, storage, endless }) => ({
-    gatedVm: vmNamed(gatedVms, vm),
-    network,
-    storage,
-    endless: endless === true,
+  return openings.map((opening) => ({
+    gatedVm: vmNamed(gatedVms, opening.vm),
+    network: opening.network,
+    storage: opening.storage,
+    endless: opening.endless === true,
+    graceMs: graceMsOf(opening),
   }));
 }
 

@@ -17,6 +17,7 @@ import {
 import {
   confinedUsersOf,
   ENDLESS_DAYS,
+  graceMsOf,
   type GatedResources,
   hookedTapsOf,
   leasedUsersOf,
@@ -198,8 +199,10 @@ export class NftVmFilter implements VmFilter {
     timeoutMs: number,
     next: NewPermit | null,
   ): Promise<FilterAnswer> {
-    const open = (wanted: boolean, timeout: string): readonly string[] => {
-      const these = openings.filter(({ endless }) => endless === wanted);
+    const byTimeout = Map.groupBy(openings, ({ endless, graceMs }) =>
+      endless ? `${ENDLESS_DAYS}d` : `${timeoutMs + graceMs}ms`,
+    );
+    const open = ([timeout, these]: [string, SelectedOpening[]]): readonly string[] => {
       const withNetwork = these.filter(({ network }) => network).map(({ gatedVm }) => gatedVm);
       const taps = withNetwork.flatMap(tapsOf);
       const withStorage = these.filter(({ storage }) => storage).map(({ gatedVm }) => gatedVm);
@@ -219,8 +222,7 @@ export class NftVmFilter implements VmFilter {
       ...(next === null ? [] : [createPermit(next)]),
       ...this.#flushAll(),
       ...this.#hooks.flush(),
-      ...open(false, `${timeoutMs}ms`),
-      ...open(true, `${ENDLESS_DAYS}d`),
+      ...[...byTimeout].flatMap(open),
       ...this.#allowUnmanaged(),
     ]);
     if (answer.kind === "done") this.#onRenewed?.((wanted) => elementsOf(wanted, leased, hooked, hasGroups));
@@ -352,20 +354,29 @@ function elementsOf(
   hooked: GateElements["sets"][number],
   hasGroups: boolean,
 ): GateElements {
+  const sets = [...Map.groupBy(wanted, graceMsOf)].flatMap(([graceMs, these]) =>
+    setsOf(these, renewed, hooked, hasGroups).map((each) => (graceMs === 0 ? each : { ...each, graceMs })),
+  );
+  return { permitSet: "bridge quorate_machines permit", sets };
+}
+
+function setsOf(
+  wanted: readonly VmOpening[],
+  renewed: readonly SelectedOpening[],
+  hooked: GateElements["sets"][number],
+  hasGroups: boolean,
+): GateElements["sets"] {
   const byName = new Map(wanted.map((opening) => [opening.vm, opening]));
   const vmsWith = (part: "network" | "storage") =>
     renewed.filter((each) => each[part] && byName.get(each.gatedVm.vm)?.[part]).map(({ gatedVm }) => gatedVm);
   const taps = quoted(vmsWith("network").flatMap(tapsOf));
   const withStorage = vmsWith("storage");
-  return {
-    permitSet: "bridge quorate_machines permit",
-    sets: [
-      { set: "bridge quorate_machines tap", keys: [...taps, ...quoted(withStorage.map(storageLinkOf))] },
-      { set: "inet quorate_machines user", keys: withStorage.map(userOf) },
-      ...(hasGroups ? [{ set: GROUPS, keys: vmsWith("network").map(userOf) }] : []),
-      { set: hooked.set, keys: hooked.keys.filter((tap) => taps.includes(tap)) },
-    ],
-  };
+  return [
+    { set: "bridge quorate_machines tap", keys: [...taps, ...quoted(withStorage.map(storageLinkOf))] },
+    { set: "inet quorate_machines user", keys: withStorage.map(userOf) },
+    ...(hasGroups ? [{ set: GROUPS, keys: vmsWith("network").map(userOf) }] : []),
+    { set: hooked.set, keys: hooked.keys.filter((tap) => taps.includes(tap)) },
+  ];
 }
 
 function createPermit({ number, timeoutMs }: NewPermit): string {

@@ -32,6 +32,12 @@ export interface SelectedOpening {
   readonly network: boolean;
   readonly storage: boolean;
   readonly endless: boolean;
+  /** It is added to the timeout of the lease. */
+  readonly graceMs: number;
+}
+
+export function graceMsOf({ graceUs = 0 }: VmOpening): number {
+  return Math.floor(graceUs / 1000);
 }
 
 /**

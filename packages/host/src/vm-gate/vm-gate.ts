@@ -38,6 +38,8 @@ export interface VmOpening {
   readonly storage: boolean;
   /** In a renewal, this keeps the VM open past the lease's end, until the next renewal or `closeGate`. */
   readonly endless?: true;
+  /** In a renewal, this keeps the VM open for so long past the lease's end. */
+  readonly graceUs?: number;
 }
 
 export interface VmGateInspection {

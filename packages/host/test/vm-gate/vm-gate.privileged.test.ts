@@ -108,6 +108,22 @@ describe.each([
     expect(await passing()).toEqual([]);
   });
 
+  test("an opening with a grace outlasts the lease and a late acknowledgement by that time", async () => {
+    await withStorageListening();
+    const withGrace = (graceUs: number) =>
+      BOTH.map((each) => (each.vm === "alpha" ? { ...each, graceUs } : each));
+    const frozen = await loaded({ beforeCommit: () => world.pass(1_000_000) });
+    const gate = await loaded();
+    await renewFor(gate, 500_000, withGrace(30_000_000));
+    expect(await renewFor(frozen, 1_000_000, withGrace(30_000_000))).toMatchObject({
+      refusal: "lease-passed",
+    });
+    expect(await passing()).toEqual(ALPHA_ALL);
+    await renewFor(gate, 500_000, withGrace(500_000));
+    await world.pass(1_000_000);
+    expect(await passing()).toEqual([]);
+  });
+
   test("closes some VMs or all, and confirms both", async () => {
     await withStorageListening();
     const gate = await loaded();

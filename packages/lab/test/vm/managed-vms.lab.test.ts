@@ -115,12 +115,14 @@ describe.runIf(process.arch === "x64")("managed VMs", () => {
     await runQuorate(owner, "vm", "define", `${DEFINITION_DIRECTORY}/vm1.xml`);
   });
 
-  it("keep their memory when their host is cut off for 1.5 s, and for 5 s while it is the master", async () => {
+  it("run on when their host is cut off for 1.5 s, and for 5 s while it is the master", async () => {
     const host = ownerOf(await vmsNow(), "vm1");
     const guests = guestsOn(host);
     // The lab's own value is 0.
     for (const vm of guests) await runQuorate(host, "vm", "policy", vm, "--relocate-after", "10s");
     const before = await answerOf("vm1");
+    const gates = () => product.shell(host, "nft list set inet quorate_machines user");
+    await expect.poll(gates, { timeout: 10_000 }).toMatch(/timeout [89]s/);
     const decisions: string[] = [];
     const end = watchers.decisions.listen(({ code }) => decisions.push(code));
     for (const cutMs of [1500, 5000]) {
@@ -135,8 +137,8 @@ describe.runIf(process.arch === "x64")("managed VMs", () => {
       expect((await answerOf("vm1")).run).toBe(before.run);
     }
     end();
-    expect(decisions).toContain("VM_WAITS_FOR_HOST");
-    expect(decisions).not.toContain("VM_PLACED");
+    expect(decisions).toEqual(expect.arrayContaining(["VM_RUNS_ON", "VM_WAITS_FOR_HOST"]));
+    expect(decisions.filter((code) => /^VM_(PLACED|LEASE_LAPSED|PAUSED)/.test(code))).toEqual([]);
     for (const vm of guests) await runQuorate(host, "vm", "policy", vm, "--relocate-after", "default");
     expectNoViolations();
   }, 180_000);

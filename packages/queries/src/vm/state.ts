@@ -52,7 +52,11 @@ export class VmStates {
     if (instance.pausedBy === "panic") return "crashed";
     const condition = conditionState(instance);
     if (condition !== null) return condition;
-    const isCutOff = instance.state === "running" && !instance.confirmed && instance.unprotected !== true;
+    const isCutOff =
+      instance.state === "running" &&
+      !instance.confirmed &&
+      instance.runsOn !== true &&
+      instance.unprotected !== true;
     return isCutOff ? "running, cut off" : instance.state;
   }
 

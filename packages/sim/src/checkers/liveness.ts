@@ -134,11 +134,11 @@ export function hasMajority(world: World, without: NodeId | null): boolean {
   });
 }
 
-/** Describes each domain that the host reports although its libvirt has no process of it. */
+/** Describes each domain that the host reports although its libvirt has no process of it, and is starting none. */
 function phantomsOn({ id, actuator, vmKernel }: Node): string[] {
   const reported = actuator.actor?.loop.cluster.reports[id]?.copies ?? [];
   return reported.flatMap(({ vm }) =>
-    vmKernel?.instances.has(vm) === true ? [] : `node ${id} reports ${vm}, which it does not have`,
+    vmKernel?.instances.has(vm) === true || vmKernel?.starts.has(vm) === true ? [] : `node ${id} reports ${vm}, which it does not have`,
   );
 }
 

@@ -2,8 +2,9 @@ import { newestRecordOf, type NodeId, quorumOf, type VmAssignment, type VmRecord
 import type { VmStep } from "@quorate/core-vm";
 import type { Checker } from "./checker.ts";
 import type { CommandChecker, PlacingMaster } from "./command-checker.ts";
+import { EARLY_CLOSE_US } from "../vm/kernel.ts";
 import { isPlainName, otherNameOf } from "../vm/storage.ts";
-import type { Host } from "../host/host.ts";
+import { type Host, HELD_BACK_US } from "../host/host.ts";
 import { configOf, newestRevision } from "../world/config.ts";
 import type { Timeline } from "../world/timeline.ts";
 
@@ -86,7 +87,7 @@ export class VmChecker {
       );
   }
 
-  /** Checks INV-4 when a master places a VM: every other host has no instance of it, or no lease. */
+  /** Checks INV-4 when a master places a VM: every other host has closed its gates, and has no instance of it or no lease. */
   noteAssignment(master: Host, assignment: VmAssignment, knowledgeOf: (vm: string) => PlacingMaster): void {
     for (const order of assignment.orders) {
       if (order.kind !== "run" && order.kind !== "incoming") continue;
@@ -98,6 +99,11 @@ export class VmChecker {
         this.world.commandChecker?.notePlaced(order.record, knowledgeOf(order.vm));
       const exempt: NodeId[] = order.kind === "incoming" ? [assignment.to, order.from] : [assignment.to];
       for (const other of this.world.hosts.values()) {
+        if (order.kind === "run" && other.id !== assignment.to && this.mayAct(other, order.vm))
+          this.world.checker.violate(
+            "INV-4",
+            `node ${master.id} gives ${order.vm} to node ${assignment.to} while its gates are open on node ${other.id}`,
+          );
         const instance =
           other.up && !exempt.includes(other.id) ? other.vmKernel?.instances.get(order.vm) : undefined;
         if (instance === undefined || instance.hasOtherUuid === true || !other.nodeGates.open) continue;
@@ -123,6 +129,8 @@ export class VmChecker {
    * lease began.
    */
   noteStep(host: Host, step: VmStep, known: { adopted: { term: number }; atUs: number }): void {
+    if (step.kind === "renew-gates" && known.atUs < host.nodeGates.openedAtUs)
+      for (const { vm, endless } of step.open) if (endless !== true) this.checkStillOpen(host, vm);
     if (step.kind !== "start-copy" && step.kind !== "resume-copy") return;
     this.world.countFault(`vm-${step.kind}`);
     const { checker } = this.world;
@@ -133,7 +141,14 @@ export class VmChecker {
       step.record.started?.hold === undefined
     )
       checker.violate("INV-9", `${what} boots the guest, although its disks are held`);
+    if (step.kind === "start-copy") this.checkSettled(host, step.vm);
     if (!host.nodeGates.open) checker.violate("INV-7", `${what} without a lease`);
+    const leasedForUs = host.nowUs() - host.nodeGates.openedAtUs;
+    if (
+      step.kind === "resume-copy" &&
+      host.vmKernel?.hasRunOnSince(step.vm, host.localUs() - leasedForUs) === true
+    )
+      return;
     if (known.atUs < host.nodeGates.openedAtUs)
       checker.violate("INV-7", `${what}, having learnt nothing since its return`);
     if (known.adopted.term < host.nodeGates.openedInTerm)
@@ -141,6 +156,27 @@ export class VmChecker {
         "INV-7",
         `${what} under term ${known.adopted.term}, having returned in term ${host.nodeGates.openedInTerm}`,
       );
+  }
+
+  /** Checks INV-3 at its cause, because few writes are delayed for long enough to arrive late. */
+  private checkSettled(host: Host, vm: string): void {
+    for (const other of this.world.hosts.values()) {
+      const state = other !== host && other.up ? other.vmKernel?.instances.get(vm)?.state : undefined;
+      const runsThere = state === "running" || state === "paused";
+      const endUs = runsThere ? (other.vmKernel?.gateEndUs(vm) ?? null) : null;
+      if (endUs !== null && other.clock.realUs(endUs) + HELD_BACK_US > host.nowUs())
+        this.world.checker.violate(
+          "INV-3",
+          `node ${host.id} starts ${vm} while writes of node ${other.id} may be in transit`,
+        );
+    }
+  }
+
+  /** Checks INV-7: a new lease without an order may renew only a gate that was open when it began. */
+  private checkStillOpen(host: Host, vm: string): void {
+    const endUs = host.vmKernel?.gateEndUs(vm) ?? null;
+    if (endUs !== null && host.clock.realUs(endUs) + EARLY_CLOSE_US < host.nodeGates.openedAtUs)
+      this.world.checker.violate("INV-7", `node ${host.id} reopens the gates of ${vm} without an order`);
   }
 
   /** Checks INV-10 when a step is sent to libvirt, and again when it takes effect. */

@@ -2,6 +2,7 @@ import type { Random } from "../random.ts";
 import { commandGenerators } from "./commands.ts";
 import { directed } from "./directed.ts";
 import type { Generator } from "./generator.ts";
+import { leaseGrace } from "./lease-grace.ts";
 import { vmGenerators } from "./vms.ts";
 import { mixedVersions } from "./mixed-versions.ts";
 import { mixed } from "./mixed.ts";
@@ -31,6 +32,7 @@ export const GENERATORS: readonly Generator[] = [
   ...commandGenerators,
   ...stalls,
   ...toolGenerators,
+  ...leaseGrace,
 ];
 
 export function generatorNamed(name: string): Generator | undefined {

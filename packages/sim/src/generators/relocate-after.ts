@@ -9,13 +9,17 @@ const LOST_AT = 10;
 /** The bus may take 3 s to reconnect, and a start waits for `storage_settle`. */
 const RECOVERY_US = 5_000_000;
 
-/** Sets `relocate_after` to this many tokens in the generator's schedules. */
+/** Sets `relocate_after` to this many tokens. In half of the runs the VMs have no lease grace, and so are paused meanwhile. */
 export function withWait(base: Generator, tokens: number, name = `${base.name}-waiting`): Generator {
   return {
     ...base,
     name,
     about: name === base.name ? base.about : `${base.about} (with relocate_after)`,
-    generate: (input) => ({ ...base.generate(input), relocateAfterUs: tokens * input.tokenUs }),
+    generate(input) {
+      const schedule = { ...base.generate(input), relocateAfterUs: tokens * input.tokenUs };
+      if (input.random.chance(0.5)) return schedule;
+      return { ...schedule, actions: [{ atUs: 0, kind: "end-grace" }, ...schedule.actions] };
+    },
   };
 }
 
@@ -67,8 +71,11 @@ const loss = lostHostCase(
     if (kind === "reboots") {
       round.powerCut(LOST_AT, placed.host, 2);
       // Without its failover-actuator the host reports nothing and is not readmitted, so only its boot id shows the
-      // reboot.
-      if (round.random.chance(0.5)) round.crash(LOST_AT + 2.9, placed.host, "actuator", 20);
+      // reboot. That does not end a lease grace.
+      if (round.random.chance(0.5)) {
+        round.at(0, { kind: "end-grace" });
+        round.crash(LOST_AT + 2.9, placed.host, "actuator", 20);
+      }
       // With a short token the bus alone may take as long as the wait.
       const dueAt = Math.max(WAIT_TOKENS - 1, 4 + round.toTokens(RECOVERY_US));
       return round.expectStarts(LOST_AT, LOST_AT + dueAt, 1);

@@ -37,7 +37,7 @@ export function withWorkload(base: Generator): Generator {
         libvirtTools: random.chance(0.85) ? "follow" : "ignore",
         overtimeUs: OVERTIME_US,
         storageKinds: random.pick(STORAGES),
-        relocateAfterUs: random.pick([0, 2 * tokenUs]),
+        relocateAfterUs: random.pick([0, 2 * tokenUs, 5 * tokenUs]),
         actions: sorted([...faults, ...own]),
       };
     },

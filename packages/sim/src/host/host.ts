@@ -32,7 +32,7 @@ const STORAGE_MAX_US = 3000;
  * The longest that a slow network or storage array delays a write. It is less than `storage_settle`, for which a VM
  * start waits.
  */
-const HELD_BACK_US = 450_000;
+export const HELD_BACK_US = 450_000;
 
 /** The parts of the world that a host and its processes use. */
 export type HostWorld = Timeline & {
@@ -80,6 +80,8 @@ export abstract class Host {
   shutdownSlowUntilUs = 0;
   /** Whether the host stands for a version that knows neither NFS nor a SAN. */
   isOlder = false;
+  /** Whether the host is about to get such a version, and asks the master to end the lease grace. */
+  endsGrace = false;
   up = false;
   boot = 0;
   /** Whether the announcer is listening for other hosts' claims to the cluster address. */

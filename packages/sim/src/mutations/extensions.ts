@@ -63,7 +63,7 @@ export const EXTENSION_GUARDS = guards({
   },
   "extended-vm-may-be-open": {
     rule: "A VM's gate counts as open until the end of every announced extension.",
-    edits: edit(VMS, "facts.openUntilUs = Math.max(facts.openUntilUs, leaseEndUs);", ""),
+    edits: edit(VMS, "facts.openUntilUs = Math.max(facts.openUntilUs, leaseEndUs + graceUs);", ""),
     attempts: HARMLESS,
   },
   "extended-address-may-be-open": {

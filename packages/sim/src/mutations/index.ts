@@ -4,6 +4,7 @@ import { DISKS } from "./disks.ts";
 import { EXTENSION_GUARDS } from "./extensions.ts";
 import { GATES } from "./gates.ts";
 import { HEARTBEATS } from "./heartbeats.ts";
+import { LEASE_GRACE_GUARDS } from "./lease-grace.ts";
 import { VM_GUARDS } from "./vms.ts";
 import type { Mutation } from "./mutation.ts";
 import { OLDER_HOST_GUARDS } from "./older-hosts.ts";
@@ -39,6 +40,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...OWNERSHIP_GUARDS,
   ...STAYING,
   ...UNPROTECTED,
+  ...LEASE_GRACE_GUARDS,
   ...STORAGE_GUARDS,
   ...SLOW_STEP_GUARDS,
   ...OLDER_HOST_GUARDS,

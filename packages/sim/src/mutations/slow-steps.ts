@@ -48,8 +48,8 @@ export const SLOW_STEP_GUARDS = guards({
     edits: [
       ...edit(
         REPORT,
-        "=> isRetainedAndPaused(context, each)",
-        "=> isBlockedByGate(context, each) || isRetainedAndPaused(context, each)",
+        "=> isSafelyRetained(context, each)",
+        "=> isBlockedByGate(context, each) || isSafelyRetained(context, each)",
       ),
       STRAYS_COME_BACK,
     ],

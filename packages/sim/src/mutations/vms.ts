@@ -265,7 +265,7 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: REPORT,
-        find: "return present.every((each) => isRetainedAndPaused(context, each)) ? grant.term : null;",
+        find: "return present.every((each) => isSafelyRetained(context, each)) ? grant.term : null;",
         replace: "return grant.term;",
       },
       {

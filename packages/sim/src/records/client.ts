@@ -1,4 +1,4 @@
-import type { NodeId, RecordsRef } from "@quorate/contracts";
+import type { LeaseGrace, NodeId, RecordsRef } from "@quorate/contracts";
 import type { WriteOutcome } from "@quorate/core-config";
 import {
   CommandApplier,
@@ -98,6 +98,11 @@ export class RecordsClient {
         else ended(answer);
       },
     );
+  }
+
+  commitGrace(grace: LeaseGrace): void {
+    const body = this.cache.graceCommitOf(grace);
+    if (body !== null) this.commit(body, () => {});
   }
 
   private refresh(ended = () => {}): void {

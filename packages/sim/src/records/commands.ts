@@ -162,6 +162,12 @@ function settingsFor(
       return { wanted: "stopped" };
     case "forget":
       return { wanted: "undefined" };
+    case "wait-none":
+      return { relocateAfterMs: 0 };
+    case "wait-long":
+      return { relocateAfterMs: Math.round((1.5 * host.world.relocateAfterUs) / 1000) };
+    case "wait-default":
+      return { relocateAfterMs: undefined };
     case "hold":
       refuseToHold(
         { node, record },

@@ -172,7 +172,10 @@ export class VmActor {
         });
       },
       begin: (step, answer) => this.begin(step, answer),
-      completeReport: (report) => (host.isOlder ? { ...report, features: undefined } : report),
+      completeReport: (report) => {
+        if (host.isOlder) return { ...report, features: undefined };
+        return host.endsGrace ? { endsGrace: true, ...report } : report;
+      },
       publish: (message) => {
         if (message.topic === "statement") this.checkAssignment(message.body);
         const effect = message.topic.startsWith("statement") ? `vm-${message.topic}` : "vm-report";
@@ -188,6 +191,7 @@ export class VmActor {
           loaded(replicaOf(host.disk.vmReplica)),
         );
       },
+      commitGrace: (grace) => this.records?.commitGrace(grace),
       // The VM loop is simulated without power devices.
       switchOff: () => {},
       notify: (reasons) => actuator.logReasons(reasons),

@@ -1,4 +1,5 @@
 import { assertNever } from "@quorate/contracts";
+import { isGraceInUse } from "@quorate/core-vm";
 import type { Node } from "../host/node.ts";
 import type { Answer } from "../records/commands.ts";
 import type { FaultKind, NodeRef } from "../schedule.ts";
@@ -16,15 +17,18 @@ type VmFault = Extract<
       | "start-slow"
       | "shutdown-slow"
       | "downgrade"
+      | "end-grace"
       | "key-lost"
       | "expect-started"
-      | "expect-spared";
+      | "expect-spared"
+      | "expect-unbroken";
   }
 >;
 
 /** How long a process is down while another version replaces it. */
 const REPLACE_US = 50_000;
 const UNPROTECT_US = 300_000;
+const POLL_US = 10_000;
 
 /** Applies one VM action. Returns false if the run has no VMs or the action had no target. */
 export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeRef) => Node | null): boolean {
@@ -114,10 +118,12 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     case "downgrade": {
       const host = resolve(action.node);
       if (host === null) return false;
-      install(host, "older");
-      if (action.forUs !== undefined) world.after(action.forUs, () => install(host, "present"));
+      downgrade(world, host, action.forUs);
       return true;
     }
+    case "end-grace":
+      for (const host of world.all) host.endsGrace = true;
+      return true;
     case "key-lost": {
       const host = resolve(action.node);
       if (host !== null) world.storage.reservations.lose(host.id);
@@ -129,6 +135,9 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
           "LIVENESS",
           `node ${action.node} was preempted while it was still expected back`,
         );
+      return true;
+    case "expect-unbroken":
+      expectUnbroken(world, action.vm, world.nowUs + action.forUs);
       return true;
     case "expect-started": {
       const { vm, times, withinUs } = action;
@@ -174,8 +183,35 @@ function release(world: World, { vm, isUndo }: VmFault & { kind: "vm-release" })
   return true;
 }
 
+function expectUnbroken(world: World, vm: string, endUs: number): void {
+  const host = world.all.find((each) => each.serves(vm));
+  const poll = () => {
+    if (host?.serves(vm) !== true) world.checker.violate("LIVENESS", `${vm} is cut off or paused`);
+    else if (world.nowUs < endUs) world.after(POLL_US, poll);
+  };
+  poll();
+}
+
+/** Waits until every host has read that the lease grace has ended, and gives up with the fault phase. */
+function downgrade(world: World, host: Node, forUs: number | undefined): void {
+  const hasEnded = ({ up, isOlder, actuator }: Node) => {
+    const desired = actuator.actor?.loop.cluster.desired;
+    return !up || isOlder || (desired !== undefined && desired.term > 0 && !isGraceInUse(desired.grace));
+  };
+  const poll = () => {
+    if (world.relocateAfterUs === 0 || world.all.every(hasEnded)) {
+      install(host, "older");
+      if (forUs !== undefined) world.after(forUs, () => install(host, "present"));
+    } else if (world.nowUs < world.faultsEndUs) world.after(POLL_US, poll);
+    else host.endsGrace = false;
+  };
+  host.endsGrace = world.relocateAfterUs > 0;
+  poll();
+}
+
 function install(host: Node, version: "older" | "present"): void {
   host.isOlder = version === "older";
+  if (!host.isOlder) host.endsGrace = false;
   if (host.up) host.restart(["distributor", "actuator"], REPLACE_US);
 }
 

@@ -45,6 +45,8 @@ export type VmKernelDeps = {
 };
 
 const SOCKET_LIMIT = 8;
+/** A gate closes before its nominal end, by the lifetime of a permit at most. */
+export const EARLY_CLOSE_US = 400_000;
 const CENTURY_US = 36_500 * 86_400_000_000;
 
 /**
@@ -70,6 +72,8 @@ export class VmKernel {
   /** The lock that the SAN driver's child processes hold. */
   isJoining = false;
   private readonly gates = new Map<string, { network: boolean; storage: boolean; untilUs: number }>();
+  /** Since when each gate has been renewed without a gap, beginning with an opening that had a grace. */
+  private readonly graceSinceUs = new Map<string, number>();
   private readonly permits = new Map<number, number>();
   /** Writes queued in sockets. They leave when the gate is open, even if the instance that wrote them is gone. */
   private readonly sockets = new Map<string, Execution[]>();
@@ -84,6 +88,16 @@ export class VmKernel {
     return gate !== undefined && gate[part] && this.deps.localUs() < gate.untilUs;
   }
 
+  /** When the VM's gate expires or has expired, on the host's clock. Null after a close. */
+  gateEndUs(vm: string): number | null {
+    return this.gates.get(vm)?.untilUs ?? null;
+  }
+
+  /** Whether the VM's gate has been open since that time on the host's clock, and had a grace by then. */
+  hasRunOnSince(vm: string, localUs: number): boolean {
+    return (this.graceSinceUs.get(vm) ?? Infinity) < localUs;
+  }
+
   permit(number: number, timeoutUs: number): void {
     this.permits.set(number, this.deps.localUs() + timeoutUs + this.deps.tickUs());
   }
@@ -94,10 +108,15 @@ export class VmKernel {
     if (untilUs === undefined || this.deps.localUs() >= untilUs) return false;
     this.permits.delete(number);
     if (open.some(({ endless }) => endless === true)) this.permits.clear();
+    for (const { vm, graceUs } of open) {
+      const isContinued = this.deps.localUs() < (this.gateEndUs(vm) ?? -Infinity) + EARLY_CLOSE_US;
+      if (!isContinued) this.graceSinceUs.delete(vm);
+      if (graceUs !== undefined && !this.graceSinceUs.has(vm)) this.graceSinceUs.set(vm, this.deps.localUs());
+    }
     this.gates.clear();
     const endUs = this.deps.localUs() + timeoutUs + this.deps.tickUs();
-    for (const { vm, network, storage, endless } of open) {
-      this.gates.set(vm, { network, storage, untilUs: endless === true ? endUs + CENTURY_US : endUs });
+    for (const { vm, network, storage, endless, graceUs = 0 } of open) {
+      this.gates.set(vm, { network, storage, untilUs: endUs + (endless === true ? CENTURY_US : graceUs) });
       this.deps.opened(vm);
     }
     return true;
@@ -111,8 +130,8 @@ export class VmKernel {
     if (nowUs >= (this.permits.get(number) ?? nowUs) || openings.some(isClosed)) return false;
     this.permits.delete(number);
     const untilUs = nowUs + timeoutUs + this.deps.tickUs();
-    for (const { vm, network, storage } of openings) {
-      this.gates.set(vm, { network, storage, untilUs });
+    for (const { vm, network, storage, graceUs = 0 } of openings) {
+      this.gates.set(vm, { network, storage, untilUs: untilUs + graceUs });
       this.deps.opened(vm);
     }
     return true;

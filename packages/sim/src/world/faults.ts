@@ -56,6 +56,8 @@ export function applyFault(world: World, action: FaultKind): boolean {
       return onHost(world, action.from, (host) => world.network.replay(host.id, action.count));
     case "bus-loss":
       return onHost(world, action.node, (host) => host.bus.lose(action.downUs));
+    case "routes-down":
+      return onHost(world, action.node, (host) => world.routes.block(host.id, action.forUs));
     case "bus-slow":
       return forDuration(world, action, (host, on) => {
         host.busSlowUpToUs = on ? action.upToUs : 0;
@@ -161,8 +163,10 @@ export function applyFault(world: World, action: FaultKind): boolean {
     case "start-slow":
     case "shutdown-slow":
     case "downgrade":
+    case "end-grace":
     case "key-lost":
     case "expect-spared":
+    case "expect-unbroken":
     case "expect-started":
       return applyVmFault(world, action, (ref) => resolve(world, ref));
     case "set-prio":
@@ -190,7 +194,8 @@ export function applyFault(world: World, action: FaultKind): boolean {
     case "remove-node":
       return onHost(world, action.node, (host) => {
         const via = anyUp(world, host);
-        if (via !== null && listedNodes(world).length > 3) world.operator.removeNode(via, host);
+        if (via !== null && listedNodes(world).length > 3)
+          world.operator.removeNode(via, host, action.offAfterUs);
       });
     default:
       return assertNever(action);

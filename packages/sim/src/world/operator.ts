@@ -155,8 +155,9 @@ export class Operator {
     );
   }
 
-  removeNode(via: Node, host: Node): void {
-    host.powerOff();
+  removeNode(via: Node, host: Node, offAfterUs?: number): void {
+    if (offAfterUs === undefined) host.powerOff();
+    else host.inThisBoot(offAfterUs, () => host.powerOff());
     this.change(via, (text) => withNode(text, host.id, null));
   }
 }

@@ -8,7 +8,7 @@ import type { BusAccess } from "@quorate/runtime";
  * Raise this with any change to the messages. A process that was loaded before an upgrade may start the thread from the
  * new version's file.
  */
-export const MESSAGES_VERSION = 1;
+export const MESSAGES_VERSION = 2;
 
 export type Allowed = Extendable<unknown> & { readonly elements: GateElements };
 

@@ -121,8 +121,8 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       await ruleset.load();
       return failed(
         "TOOL_FAILED",
-        `${step.vms.join(", ")} could not be cut off from network and storage: ${closing.message}`,
-        "It is tried again. The kernel does it automatically when this host's lease expires.",
+        `${step.vms.join(", ") || "The VMs here"} could not be cut off from network and storage: ${closing.message}`,
+        "It is tried again. The kernel closes a gate that is not renewed.",
       );
     }
     case "reset-storage": {

@@ -1,4 +1,4 @@
-import type { ReceivedReason, StepArguments, NodeId, VmRecord } from "@quorate/contracts";
+import type { LeaseGrace, ReceivedReason, StepArguments, NodeId, VmRecord } from "@quorate/contracts";
 import type {
   VmsDeps,
   RelocatorInput,
@@ -14,6 +14,7 @@ import { recorderFor } from "./recorder.ts";
 export interface VmLoopShellOptions
   extends Pick<VmsDeps, "suspendedUs" | "completeReport" | "publish" | "masterFailed" | "reportChanged"> {
   extensions?: VmsDeps["extensions"];
+  commitGrace(grace: LeaseGrace): Promise<void>;
   executeStep(step: VmStep): Promise<VmOutcome>;
   loadReplica(): Promise<{ node: NodeId; record: VmRecord }[] | null>;
   switchOff(node: NodeId, isWanted: () => boolean): Promise<string | null>;
@@ -47,6 +48,7 @@ export class VmLoopShell {
       begin: (step, answer) => this.#track(options.executeStep(step), answer),
       loadReplica: (answer) => this.#track(options.loadReplica(), answer),
       switchOff: (node, isWanted, answer) => this.#track(options.switchOff(node, isWanted), answer),
+      commitGrace: (grace) => void options.commitGrace(grace),
       notify: (reasons) => this.#reports.add(() => reasons.forEach((reason) => options.logReason(reason))),
     };
   }

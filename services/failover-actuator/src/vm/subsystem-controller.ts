@@ -70,6 +70,11 @@ export class VmSubsystemController {
     return this.#subsystem;
   }
 
+  /** How long VMs without their own `relocate_after` run on without a lease. */
+  get leaseGraceMs(): number {
+    return Math.floor((this.#subsystem?.vmLoop.cluster.desired?.grace?.granted.defaultUs ?? 0) / 1000);
+  }
+
   /** Resolves when the subsystem matches the newest configuration, or when that failed and a retry is scheduled. */
   configure(config: ClusterConfig): Promise<void> {
     this.#config = config;

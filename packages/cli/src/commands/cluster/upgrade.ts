@@ -39,6 +39,7 @@ import {
 import type { Output, CommandResult } from "../../output.ts";
 import { withSession, type SessionOptions } from "../../ssh-session.ts";
 import { formatTable } from "../../table.ts";
+import { allowLeaseGrace, endLeaseGrace, LEASE_GRACE } from "./downgrade.ts";
 
 export interface UpgradeOptions extends SessionOptions {
   /** Whether to go back to the previous version. */
@@ -99,7 +100,8 @@ export async function upgrade(
         ? featuresBefore(outdated.map(({ facts }) => facts))
         : [...packages.values()].flatMap((file) => file.features);
     const allFacts = members.map(({ facts }) => facts);
-    const lacking = outdated.length === 0 ? [] : lackingFeatures(allFacts, target.version, features);
+    const lacking =
+      outdated.length === 0 ? [] : lackingFeatures(allFacts, target.version, [...features, LEASE_GRACE]);
     if (lacking.length > 0) throw refusalError(lacking);
     print(upgradePlanText(found.members, target, steps.flat()));
     const { clusterName: cluster } = found.cluster.config;
@@ -113,6 +115,8 @@ export async function upgrade(
         : [...packages.values()].every(({ knowsHostKeys }) => knowsHostKeys);
     if (!knowsKeys && outdated.length > 0)
       await giveUpOwnKeys({ members, without }, found.hosts, set, progress);
+    const endsGrace = outdated.length > 0 && !features.includes(LEASE_GRACE);
+    if (endsGrace) await endLeaseGrace(members, set, progress);
     const before = healthBaseline(members);
     const context: UpgradeContext = {
       target,
@@ -135,6 +139,7 @@ export async function upgrade(
     }).catch((error: unknown) => {
       throw withUpgradedHosts(error, context);
     });
+    if (endsGrace) await allowLeaseGrace(members, set);
     const took = seconds();
     const wayBack = named === null ? "" : " To go back: quorate upgrade --back";
     const text = `\nAll hosts have ${target.version} after ${took} s.${wayBack}\n`;

@@ -176,7 +176,7 @@ function warning({ machines }: Snapshot, config: ClusterConfig, lost: NodeId, se
     ...(paused.length === 0
       ? []
       : [
-          `These VMs are paused meanwhile, and resume if the host is back in time (relocate_after): ${paused.join(", ")}.`,
+          `These VMs may be unreachable or paused meanwhile, and keep their memory if the host is back in time (relocate_after): ${paused.join(", ")}.`,
         ]),
     ...(killed.length === 0
       ? []

@@ -30,5 +30,8 @@ export function lapsesSummary({ sinceMs, lapses }: LeaseLapses): string {
     tokens.length === 0
       ? "That is too long for a token to cover."
       : `A token of ${Math.max(...tokens)} ms would have avoided ${avoided}.`;
-  return `lost its lease ${times(lapses)} since ${localTime(sinceMs)}, for up to ${longestMs / 1000} s, which pauses managed VMs: ${causes.join("; ")}. ${advice}`;
+  const effect = lapses.every(({ pausesVms }) => pausesVms === false)
+    ? "which is too short to pause managed VMs"
+    : "which pauses managed VMs";
+  return `lost its lease ${times(lapses)} since ${localTime(sinceMs)}, for up to ${longestMs / 1000} s, ${effect}: ${causes.join("; ")}. ${advice}`;
 }

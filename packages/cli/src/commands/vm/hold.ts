@@ -86,7 +86,7 @@ async function run(
   throw new QuorateError(
     "TOOL_FAILED",
     `The command was killed (${child.signalCode}), and may have changed the disks of ${vm} in part.`,
-    "Quorate kills it when the hold is ended, or this host loses its lease. Check the disks before a start.",
+    "Quorate kills it when the hold is ended, or this host is without a lease for too long. Check the disks before a start.",
   );
 }
 

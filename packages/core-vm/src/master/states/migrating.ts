@@ -11,7 +11,6 @@ import {
   holdsNone,
   instanceAt,
   isFenced,
-  isFencedFor,
   isLeaving,
   isSameInstance,
   newestRecord,
@@ -105,7 +104,7 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
   // A migrating guest cannot be asked to shut down, but its source can be ordered to keep it.
   if (!gone && record !== null && record.wanted !== "running")
     return abortMove(context, entry, "the VM is to be stopped");
-  if (isFencedFor(context, owner, record) || isFenced(context, owner)) {
+  if (isFenced(context, owner)) {
     // The delay before another migration must not hold up the restart of a VM whose host is gone.
     entry.retryAtUs = context.nowUs;
     return abortMove(context, entry, "its host is gone");

@@ -1,4 +1,5 @@
 /** The scripts that install Quorate's package with the host's package manager, and save the previous package there. */
+import { DOWNGRADE_MARKER } from "@quorate/contracts";
 import { common, packages } from "../../scripts/index.embedded.ts";
 import { FAILURE_MARK, lockedScript, PACKAGE_CACHE_DIR, shellScript } from "./shell.ts";
 
@@ -37,6 +38,13 @@ export function installStoredScript(from: "before" | "next", version: string): s
 export function toDirectoryScript(version: string): string {
   return lockedScript([common.directoryInstall, packages.rollBackToDirectory], { version });
 }
+
+/** Asks the master, through this host's reports, to end the VMs' lease grace. */
+export const ANNOUNCE_DOWNGRADE_SCRIPT = shellScript([
+  `[ ! -d /run/quorate ] || touch /run/quorate/${DOWNGRADE_MARKER}`,
+]);
+
+export const END_DOWNGRADE_SCRIPT = shellScript([`rm -f /run/quorate/${DOWNGRADE_MARKER}`]);
 
 /**
  * Waits on the host until the rolling restart has finished or failed, for at most a minute. A version that does not

@@ -1,7 +1,9 @@
 import {
   type DesiredVm,
+  type LeaseGrace,
   vmSubject,
   type NodeId,
+  nullIfExpected,
   QuorateError,
   RecordsNoticeSchema,
   type Replication,
@@ -163,6 +165,12 @@ export class ClusterRecords {
     } finally {
       this.#onMasterChange.delete(giveUp);
     }
+  }
+
+  /** The core repeats this until the record is committed, so a failure needs no handling. */
+  async commitGrace(grace: LeaseGrace): Promise<void> {
+    const commit = this.#cache.graceCommitOf(grace);
+    if (commit !== null && !this.#isClosed) await this.#send(commit).catch(nullIfExpected);
   }
 
   catalogOf(uuid: string): string | null {

@@ -2,6 +2,7 @@ import type { FeatureInUse } from "@quorate/contracts";
 import { recordsInUse } from "../commands/records-in-use.ts";
 import { namesWithSpacesInUse } from "../compat/blank-names.ts";
 import { holdsInUse } from "../compat/disk-holds.ts";
+import { leaseGraceInUse } from "../compat/lease-grace.ts";
 import { libvirtToolsInUse } from "../compat/libvirt-tools.ts";
 import { releasesInUse } from "../compat/vm-release.ts";
 import { vmRulesInUse } from "../compat/vm-rules.ts";
@@ -24,6 +25,7 @@ export function featuresInUse(components: VmComponents): FeatureInUse[] {
     ...storageKindsInUse(inventory, definitions),
     ...vmRulesInUse(components.config().machines),
     ...libvirtToolsInUse(components.config().machines),
+    ...leaseGraceInUse(components.vmLoop.cluster),
     ...holdsInUse(inventory),
     ...releasesInUse(inventory, components.vmLoop.cluster.nodes),
     ...firmwareInUse(components.firmware, inventory),

@@ -3,9 +3,11 @@ import { type Inventory, identityOf, VmsLoop, type VmsSettings } from "@quorate/
 import { BoottimeJumpDetector } from "@quorate/runtime";
 import { reportForAllHosts } from "../compat/blank-names.ts";
 import { heardHostsHave } from "../compat/heard-hosts.ts";
+import { reportedDowngrade } from "../compat/lease-grace.ts";
 import { UpgradeWatch } from "../compat/upgrade-watch.ts";
 import { executeVmStep, type VmDeps } from "../executor.ts";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
+import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { RecordReconciler } from "../inventory/record-reconciler.ts";
 import type { Domains } from "../domains/domains.ts";
 import type { ReleasedVms } from "../libvirt-tools/released-vms.ts";
@@ -34,6 +36,7 @@ type Options = Omit<VmSubsystemOptions, "publishEvent">;
 
 interface Later {
   readonly vmLoop: VmsLoop;
+  readonly records: Pick<ClusterRecords, "commitGrace">;
   readonly recordReconciler: Pick<RecordReconciler, "review">;
   readonly replicated: Pick<ReplicatedDisks, "switchOf" | "reported">;
   readonly firmware: FirmwareSync;
@@ -65,7 +68,7 @@ export function createLoopParts(
       if (step.kind === "start-copy") later().offers.starts.onStart(outcome.kind !== "failed");
       return outcome;
     },
-    completeReport: reportCompleter(areRecordsLost, host, later),
+    completeReport: reportCompleter(context.runDir, areRecordsLost, host, later),
     publish: (message) => publishVmMessage(bus, message),
     masterFailed: (error) =>
       logger.error(
@@ -73,6 +76,7 @@ export function createLoopParts(
         "the cluster's VMs could not be processed",
       ),
     loadReplica: () => host.replicas.records(),
+    commitGrace: (grace) => later().records.commitGrace(grace),
     switchOff: (device, isWanted) => host.devices.switchOff(device, isWanted),
     logReason: basics.logReason,
     reportChanged: () => options.reportChanged(),
@@ -139,6 +143,7 @@ function createStepDeps(
 
 /** Returns a function that adds to the core's report what the other components know. */
 function reportCompleter(
+  runDir: string,
   areRecordsLost: boolean,
   { migrations, storage }: HostParts,
   later: () => Later,
@@ -157,6 +162,7 @@ function reportCompleter(
       ...storage.reported(report),
       ...replicated.reported(),
       ...upgrade.reported(vmLoop.cluster),
+      ...reportedDowngrade(runDir),
       offer: offers.own.offer.digest,
       firmware: firmware.revision,
       ...report,

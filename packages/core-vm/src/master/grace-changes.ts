@@ -1,0 +1,68 @@
+/**
+ * Keeps the committed lease grace equal to what `relocate_after` allows (ADR 94). A shorter one takes two commits: the
+ * first gives it to the hosts, and the second, once they have confirmed it, lets masters rely on it.
+ */
+import { type GraceTable, isSameJson, type LeaseGrace, type NodeId } from "@quorate/contracts";
+import { waitsUntil, wakeAt } from "@quorate/core-step";
+import { graceFor, longerOf, NO_GRACE } from "../lease-grace.ts";
+import { graceEndUs, hasGraceEnded, isGraceKnown } from "./lease-grace.ts";
+import { isFenced, reportOf } from "./queries.ts";
+import { relocateAfterUs } from "./relocate-after.ts";
+import type { RelocatorContext } from "./state.ts";
+
+const RETRY_US = 2_000_000;
+
+export function reviseGrace(context: RelocatorContext): void {
+  const { state, masterState, nowUs } = context;
+  if (state.cluster.desired === undefined || !isGraceKnown(context)) return;
+  const grace = nextGrace(context, state.cluster.desired.grace ?? { epoch: 0, granted: NO_GRACE });
+  if (grace === null) return;
+  const last = masterState.graceCommit;
+  if (last?.epoch === grace.epoch && waitsUntil(context, last.atUs + RETRY_US)) return;
+  masterState.graceCommit = { epoch: grace.epoch, atUs: nowUs };
+  context.effects.push({ kind: "commit-grace", grace });
+  wakeAt(context, nowUs + RETRY_US);
+}
+
+function nextGrace(context: RelocatorContext, current: LeaseGrace): LeaseGrace | null {
+  const epoch = current.epoch + 1;
+  const granted = wantedTable(context, current.granted);
+  if (!isSameJson(granted, current.granted)) {
+    const earlier = longerOf(current.granted, current.earlier ?? NO_GRACE);
+    return isSameJson(longerOf(granted, earlier), granted) ? { epoch, granted } : { epoch, granted, earlier };
+  }
+  const isDone = (node: NodeId) => usesNoEarlier(context, node, current.epoch);
+  return current.earlier?.nodes.every(isDone) === true ? { epoch, granted } : null;
+}
+
+function usesNoEarlier(context: RelocatorContext, node: NodeId, epoch: number): boolean {
+  if (isFenced(context, node)) {
+    const settledUs = graceEndUs(context, node, null) + context.state.config.storageSettleUs;
+    return hasGraceEnded(context, node, null) && !waitsUntil(context, settledUs);
+  }
+  const report = reportOf(context, node);
+  return (
+    report !== null && (report.graceEpoch === epoch || report.features?.includes("lease-grace") !== true)
+  );
+}
+
+function wantedTable(context: RelocatorContext, granted: GraceTable): GraceTable {
+  const { config } = context.state;
+  if (!config.nodes.every((node) => respectsGrace(context, node, granted))) return NO_GRACE;
+  const defaultUs = graceFor(config.relocateAfterUs, config);
+  const vms = context.known.names.flatMap((vm) => {
+    const record = context.known.newest.get(vm)?.record;
+    if (record === undefined || record.wanted === "undefined") return [];
+    const graceUs = graceFor(relocateAfterUs(config, record), config);
+    return graceUs === defaultUs ? [] : [[vm, graceUs] as const];
+  });
+  if (defaultUs === 0 && vms.length === 0) return NO_GRACE;
+  return { nodes: config.nodes, defaultUs, vms: Object.fromEntries(vms) };
+}
+
+/** Any host may become master. One that this process has not heard is taken to have the version that it had before. */
+function respectsGrace({ state }: RelocatorContext, node: NodeId, granted: GraceTable): boolean {
+  const report = state.cluster.reports[node];
+  if (report === undefined) return granted.nodes.includes(node);
+  return report.features?.includes("lease-grace") === true && report.endsGrace !== true;
+}
