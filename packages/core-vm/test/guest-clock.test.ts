@@ -14,9 +14,10 @@ function settingsAfterReturn(bench: HostBench): number {
 
 describe("a guest's clock", () => {
   it.each([
-    [4, 0],
+    [0.5, 0],
+    [4, 1],
     [20, 1],
-  ])("after %i s without a lease is set %i times", (seconds, times) => {
+  ])("after %d s without a lease is set %i times", (seconds, times) => {
     const bench = running();
     bench.run(seconds * SECOND_US, "none");
     expect(settingsAfterReturn(bench)).toBe(times);
@@ -29,12 +30,15 @@ describe("a guest's clock", () => {
     expect(settingsAfterReturn(bench)).toBe(1);
   });
 
-  it("that cannot be set is tried and reported once", () => {
+  it.each([
+    [4, []],
+    [20, ["VM_CLOCK_BEHIND"]],
+  ])("that cannot be set after %i s is tried once, and reported as %j", (seconds, codes) => {
     const bench = running();
     bench.clockFailure = "it has no guest agent";
-    bench.run(20 * SECOND_US, "none");
+    bench.run(seconds * SECOND_US, "none");
     expect(settingsAfterReturn(bench)).toBe(1);
-    expect(bench.reasons.filter((code) => code.includes("CLOCK"))).toEqual(["VM_CLOCK_BEHIND"]);
+    expect(bench.reasons.filter((code) => code.includes("CLOCK"))).toEqual(codes);
   });
 
   it.each(["before", "after"])(

@@ -55,7 +55,7 @@ export const GUEST_DECISIONS = {
   },
   VM_CLOCK_SET: {
     weight: "detail",
-    rule: "A guest's clock stops while it is paused. After Quorate has resumed it from a long pause, its guest agent is asked to set the clock.",
+    rule: "A guest's clock stops while it is paused. After Quorate has resumed it from a pause, its guest agent is asked to set the clock.",
     otherwise: "Without an agent, the clock would have stayed behind until the guest's time daemon steps it.",
   },
   VM_CLOCK_BEHIND: {
