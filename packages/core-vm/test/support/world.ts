@@ -347,6 +347,7 @@ export class VmWorld {
             });
             break;
           }
+          case "commit-grace":
           case "relocated":
           case "power-off":
           case "power-status":
