@@ -138,7 +138,9 @@ export function hasMajority(world: World, without: NodeId | null): boolean {
 function phantomsOn({ id, actuator, vmKernel }: Node): string[] {
   const reported = actuator.actor?.loop.cluster.reports[id]?.copies ?? [];
   return reported.flatMap(({ vm }) =>
-    vmKernel?.instances.has(vm) === true || vmKernel?.starts.has(vm) === true ? [] : `node ${id} reports ${vm}, which it does not have`,
+    vmKernel?.instances.has(vm) === true || vmKernel?.starts.has(vm) === true
+      ? []
+      : `node ${id} reports ${vm}, which it does not have`,
   );
 }
 

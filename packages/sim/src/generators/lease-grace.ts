@@ -15,10 +15,17 @@ const AT = 10;
 /** The bus may take this long to reconnect, whatever the token. */
 const BUS_US = 3_500_000;
 const SETTLE_US = 500_000;
+/** The chance that the host with the VMs is the master, in cases that need two different hosts. */
+const NEVER = 0;
 
 type Roles = { host: NodeId; master: NodeId; other: NodeId };
 
-function graceCase(name: string, about: string, play: (round: Round, roles: Roles) => void): Generator {
+function graceCase(
+  name: string,
+  about: string,
+  play: (round: Round, roles: Roles) => void,
+  masterChance = 0.5,
+): Generator {
   const base = inRounds({
     name: `grace-${name}`,
     about,
@@ -27,7 +34,7 @@ function graceCase(name: string, about: string, play: (round: Round, roles: Role
     once: true,
     play(round) {
       const { master, others } = round.assignRoles();
-      const host = round.random.chance(0.5) ? master : others[0];
+      const host = round.random.chance(masterChance) ? master : others[0];
       gatherVms(round, host);
       play(round, { host, master, other: others[1] });
     },
@@ -107,13 +114,13 @@ const lastMoment = graceCase(
   "last-moment",
   "A host is readmitted just before its VMs' gates close. The master's failover-actuator stalls, and so misses that.",
   (round, { host, master, other }) => {
-    if (host === master) return;
     const endAt = AT + WAIT_TOKENS - round.toTokens(SETTLE_US);
     round.isolate(AT, host, endAt - AT - round.between(1.3, 2.2));
     for (const vm of VMS) round.at(AT + 3, { kind: "vm-command", vm, command: "wait-none", via: other });
     const tokens = round.between(0.4, 0.8);
     round.pause(endAt - tokens - round.between(0, 0.2), master, "actuator", tokens);
   },
+  NEVER,
 );
 
 const changed = graceCase(
@@ -151,14 +158,14 @@ const unlisted = graceCase(
 const otherVotes = graceCase(
   "other-votes",
   "A host has long had its lease without one of the others. It is cut off, and that other host gets a majority of the votes and becomes master.",
-  (round, { host, master, other }) => {
-    if (host === master || !round.canLead(other)) return;
+  (round, { host, other }) => {
     const lostAt = AT + WAIT_TOKENS + 2;
     round.cut(AT, host, "both", [other], 26);
     round.isolate(lostAt, host, 14);
     round.at(lostAt + 1.3, { kind: "set-votes", node: other, votes: round.ids.length });
-    round.at(lostAt + round.between(3, 6), { kind: "move", target: other });
+    if (round.canLead(other)) round.at(lostAt + round.between(3, 6), { kind: "move", target: other });
   },
+  NEVER,
 );
 
 const downgraded = graceCase(
