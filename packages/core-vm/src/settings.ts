@@ -47,9 +47,6 @@ export function relocatorConfigOf(settings: VmsSettings, bootedAtUs: number): Re
     tokenUs,
     storageSettleUs: vmsConfig.storageSettleMs * 1000,
     relocateAfterUs: (vmsConfig.relocateAfterMs ?? 0) * 1000,
-    ...(vmsConfig.storagePatienceMs !== undefined && {
-      storageTimeoutUs: vmsConfig.storagePatienceMs * 1000,
-    }),
     bootGraceUs: vmsConfig.bootGraceMs * 1000,
     bootedAtUs,
     devices,

@@ -26,6 +26,17 @@ describe("a host whose storage is gone", () => {
     expect(isStranded(bench)).toBe(false);
   });
 
+  it("gives the storage the whole timeout again after it has been without a lease", () => {
+    const bench = running();
+    bench.input({ kind: "storage", gone: ["san"] });
+    bench.input({ kind: "unserved", vms: ["a"] });
+    bench.run(STORAGE_TIMEOUT_US + 5_000_000, "none");
+    bench.run(STORAGE_TIMEOUT_US - 1_000_000);
+    expect(isStranded(bench)).toBe(false);
+    bench.run(2_000_000);
+    expect(isStranded(bench)).toBe(true);
+  });
+
   it("does not report a VM that the storage still serves, or that was redefined with another storage", () => {
     const served = running();
     served.input({ kind: "storage", gone: ["san"] });
@@ -70,16 +81,6 @@ describe("a master", () => {
       expect(master.orderTo(2)?.kind).toBe(order);
     },
   );
-
-  it("gives a stranded VM's storage the whole timeout again after a loss of quorum", () => {
-    const master = withRunningVm({}, { storageTimeoutUs: STORAGE_TIMEOUT_US });
-    master.outage = { fromUs: 0, untilUs: master.nowUs };
-    master.hosts.set(2, { copies: [instance({ stranded: true })], records: [record()], change: {} });
-    master.advance([1, 2, 3], STORAGE_TIMEOUT_US - 1_000_000);
-    expect(master.orderTo(2)?.kind).toBe("run");
-    master.advance([1, 2, 3]);
-    expect(master.orderTo(2)?.kind).toBe("destroy");
-  });
 
   it("has a stranded VM destroyed, and starts it on a host that reaches its storage once nothing is left of it", () => {
     const master = stranded([1, 2]);

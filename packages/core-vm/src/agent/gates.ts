@@ -26,6 +26,7 @@ export function noteLapses(context: VmContext): void {
   const { state, nowUs } = context;
   const verdict = leaseVerdict(state, nowUs);
   if (verdict === "no") forgetJoins(state);
+  if (verdict === "no") state.withoutLeaseAtUs = nowUs;
   // A master does not wait for a fenced host to confirm a shorter grace.
   if (state.grant?.out === true) setGrace(context, null);
   for (const facts of activeVms(state)) {

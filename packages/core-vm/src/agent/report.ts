@@ -149,7 +149,8 @@ function isStranded(context: VmContext, { vm, record }: VmFacts): boolean {
   if (!isGated(record) || record.unprotected !== undefined) return false;
   if ((record.started?.definition ?? record.definition) !== record.definition) return false;
   if (!record.storages.some((storage) => storageGone.includes(storage))) return false;
-  const endUs = sinceUs + config.storageTimeoutUs;
+  // The outage that cost the lease may have cut the storage off too, which then needs a moment to answer again.
+  const endUs = Math.max(sinceUs, context.state.withoutLeaseAtUs ?? 0) + config.storageTimeoutUs;
   if (context.nowUs < endUs) wakeAt(context, endUs);
   return context.nowUs >= endUs;
 }

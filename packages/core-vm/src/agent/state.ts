@@ -228,6 +228,8 @@ export interface VmHostState extends StepLedger<VmStep> {
   incarnation: number;
   startedAtUs: number;
   grant: VmGrant | null;
+  /** When the host was last found to have no lease. */
+  withoutLeaseAtUs?: number;
   /** Grants stamped up to this time are void. */
   voidUntilUs: number;
   /** The lease grace that a master has given, and since when. It is confirmed once no gate exceeds it. */

@@ -256,11 +256,6 @@ export function bootGraceEndUs({ state: { config }, quorumStatus: { outage } }: 
   return outage !== undefined && outage.fromUs < endUs ? outage.untilUs + config.bootGraceUs : endUs;
 }
 
-/** When the last long loss of quorum ended, or 0. No fence depends on it. */
-export function quorumBackAtUs({ quorumStatus }: RelocatorContext): number {
-  return quorumStatus.outage?.untilUs ?? 0;
-}
-
 /**
  * Returns the strays: hosts outside the view that have an instance of a VM which was given to another host. Their own
  * claim to be clean may predate that placement. The result is empty on a node that is not master.

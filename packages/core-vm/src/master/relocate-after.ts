@@ -4,7 +4,7 @@
  */
 import type { NodeId, VmRecord } from "@quorate/contracts";
 import { block, type Fence, type RelocatorConfig, type RelocatorContext } from "./state.ts";
-import { instanceAt, isSpent, quorumBackAtUs, resetAtUs } from "./queries.ts";
+import { instanceAt, isSpent, resetAtUs } from "./queries.ts";
 import { isGated } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
 
@@ -86,4 +86,9 @@ function isGone(context: RelocatorContext, { node, gone }: Fence, record: VmReco
  */
 function lastHeartbeatUs({ state, nowUs }: RelocatorContext, { node, heardAtUs, atUs }: Fence): number {
   return heardAtUs ?? Math.min(state.heardAtUs[node] ?? nowUs, atUs ?? nowUs);
+}
+
+/** When the last long loss of quorum ended, or 0. */
+function quorumBackAtUs({ quorumStatus }: RelocatorContext): number {
+  return quorumStatus.outage?.untilUs ?? 0;
 }

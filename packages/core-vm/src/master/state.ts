@@ -32,8 +32,6 @@ export interface RelocatorConfig {
   storageSettleUs: number;
   /** How long after its last heartbeat a lost host keeps those VMs that do not set their own `relocate_after`. */
   relocateAfterUs: number;
-  /** How long a VM waits on its host for a storage that does not serve it. Absent means for ever. */
-  storageTimeoutUs?: number | undefined;
   /** How long after this host's boot the master waits for hosts that it has not yet heard. */
   bootGraceUs: number;
   /** When this host's kernel started, on its CLOCK_MONOTONIC. */

@@ -5,7 +5,7 @@ import { isIn, type VmEntry, type RelocatorContext } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { canReceive } from "./move-targets.ts";
 import { abortMove } from "./states/migrating.ts";
-import { managedVms, instanceAt, isFenced, isSameInstance, quorumBackAtUs } from "./queries.ts";
+import { managedVms, instanceAt, isFenced, isSameInstance } from "./queries.ts";
 import { STORAGE_KNOWN_US } from "../agent/storage-watch.ts";
 import { changeState, restartOf } from "./vm-state.ts";
 
@@ -70,10 +70,6 @@ function isStranded(context: RelocatorContext, entry: VmEntry, { record }: Store
   const instance = instanceAt(context, owner, vm);
   // A VM that was paused outside Quorate is left alone, because a backup may be copying its disk.
   if (!isSameInstance(instance, placement) || instance.stranded !== true || instance.held === true)
-    return false;
-  // The host's storage may have been lost in a common outage, from which its port is the last to return.
-  const backAtUs = quorumBackAtUs(context);
-  if (backAtUs > 0 && waitsUntil(context, backAtUs + (context.state.config.storageTimeoutUs ?? 0)))
     return false;
   return instance.state === "running" || instance.state === "paused" || instance.state === "migrating";
 }

@@ -64,12 +64,13 @@ describe.runIf(process.arch === "x64")(
       expect(watchers.guests.verify()).toMatchObject([{ lost: [], torn: [], interleaved: false }]);
     });
 
-    it("keeps its memory when its host loses the lease for a moment", async () => {
+    it("keeps its memory when its host is cut off until its gates have closed", async () => {
       const [host, before] = [await owner(), await answer()];
       await typed(host, "quorate vm policy vm1 --relocate-after 60s");
+      const gates = () => product.shell(host, "nft list set inet quorate_machines user");
+      await expect.poll(gates, { timeout: LIMIT_MS }).toMatch(/timeout 2\ds/);
       await product.lab.partition([host]);
-      const hasNoLease = async () =>
-        !(await product.shell(host, "nft list set inet quorate_machines user")).includes("expires");
+      const hasNoLease = async () => !(await gates()).includes("expires");
       expect(await waitUntil(hasNoLease, LIMIT_MS, 100)).toBe(true);
       await product.lab.heal();
       expect([await owner(), (await answer()).run]).toEqual([host, before.run]);
