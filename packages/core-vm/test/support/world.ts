@@ -354,9 +354,8 @@ export class VmWorld {
             break;
         }
       }
-      if (result.wakeAtUs < Number.MAX_SAFE_INTEGER) {
+      if (result.wakeAtUs < Number.MAX_SAFE_INTEGER)
         this.#wake(host, host.incarnation, "relocator", result.wakeAtUs - this.#clock(host));
-      }
     });
   }
 
