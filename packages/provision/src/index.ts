@@ -53,6 +53,7 @@ export {
   sshNamesOf,
   storeSshNamesScript,
 } from "./plan/ssh-names.ts";
+export { withDefaultRings, withoutFailedRings } from "./plan/rings/default-rings.ts";
 export { describeRings } from "./plan/rings/describe.ts";
 export { unusedNetworks } from "./plan/rings/unused.ts";
 export { isBeingStarted, type Step, stepsLeft } from "./plan/steps.ts";

@@ -8,9 +8,12 @@ import {
   evaluateSpec,
   type HostFacts,
   type Hosts,
+  linkFindings,
   openPortsScript,
   stepsLeft,
   unusedNetworks,
+  withDefaultRings,
+  withoutFailedRings,
 } from "../src/index.ts";
 import {
   type interfaceOf,
@@ -163,6 +166,42 @@ describe("the rings of a new cluster", () => {
       cluster: null,
       findings: [{ code, isFatal: true }],
     });
+  });
+});
+
+describe("the default rings", () => {
+  const dhcp = { addresses: [{ address: "10.3.0.9", prefixLength: 24, kind: "dynamic" as const }] };
+  const hosts = withInterface(
+    withInterface(having(stockHosts(), ETH1, ETH2), ["eth3", "10.3.0.#/24"], ["a", "b"]),
+    ["eth3", null, dhcp],
+    ["c"],
+  );
+  const peers = [{ address: "10.1.0.1", isHeard: false, isHeardFull: false, connects: false, worstMs: 0 }];
+  const failedOn = (ring: number) =>
+    linkFindings([{ host: "b", address: "10.1.0.2", probe: { lateMs: 0, peers } }], SPEC.clusterPorts, ring);
+
+  it("are the unused networks without a drawback, unless the user names some", () => {
+    expect(withDefaultRings(SPEC, hosts).rings).toEqual([ONE, TWO]);
+    expect(withDefaultRings({ ...SPEC, rings: [] }, hosts).rings).toEqual([]);
+  });
+
+  it("are none for a single host, and do not apply to a running cluster", () => {
+    expect(withDefaultRings({ ...SPEC, hosts: SPEC.hosts.slice(0, 1) }, hosts).rings).toEqual([]);
+    expect(withDefaultRings(SPEC, having(runningHosts(), ETH1)).rings).toBeNull();
+  });
+
+  it("lose one that fails its probe, with one note, unless its ports are about to be opened", () => {
+    const spec = withDefaultRings(SPEC, hosts);
+    expect(withoutFailedRings(spec, failedOn(1))).toMatchObject({
+      spec: { rings: [TWO] },
+      findings: [{ host: "b", what: expect.stringMatching(mentioning(ONE)), isFatal: false }],
+    });
+    expect(withoutFailedRings(spec, failedOn(1), [])).toEqual({ spec, findings: failedOn(1) });
+  });
+
+  it("excuse neither ring 0 nor a ring that the user has named", () => {
+    expect(withoutFailedRings(withDefaultRings(SPEC, hosts), failedOn(0)).findings).toEqual(failedOn(0));
+    expect(withoutFailedRings({ ...SPEC, rings: [ONE] }, failedOn(1)).findings).toEqual(failedOn(1));
   });
 });
 

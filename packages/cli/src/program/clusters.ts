@@ -138,7 +138,7 @@ export function addUp(program: Command, output: Output, setAction: SetAction): v
     )
     .option(
       "--rings <network...>",
-      'all networks for heartbeats besides ring 0, such as 10.0.1.0/24, or "none"',
+      'all networks for heartbeats besides ring 0, such as 10.0.1.0/24, or "none" (default for a new cluster: those that all hosts share)',
       collectList,
     )
     .option("--open-ports", "open closed ports in firewalld or ufw, to the hosts' network")

@@ -65,11 +65,13 @@ describe("hosts with several networks", () => {
     await first.run("test ! -e /etc/quorate/cluster.conf");
   });
 
-  it("get a second ring", async () => {
-    const plan = await first.run(`${up} --rings ${CONNECTED}`, LONG);
+  it("get a second ring by default, from the one further network that suits and works", async () => {
+    const plan = await first.run(up, LONG);
     expect(await ring1()).toEqual(["10.1.0.2", "10.1.0.4"]);
     expect(plan).toMatch(/^Ring 0 .*guests on vmbr0/m);
     expect(plan).toMatch(new RegExp(`^Unused +${FROM_DHCP}: .*DHCP`, "m"));
+    expect(plan).toMatch(new RegExp(`^Ring 1 +${CONNECTED}`, "m"));
+    expect(plan).toMatch(new RegExp(`^Note: .*${UNCONNECTED}`, "m"));
     expect(plan).not.toContain("172.17.");
     await untilConverged([first, second]);
     for (const host of [first, second]) await host.run("ip link delete eth2");

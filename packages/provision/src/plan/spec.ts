@@ -19,6 +19,8 @@ export interface ClusterSpec {
   tokenMs: number | null;
   /** The networks of the rings beyond ring 0, as in `10.0.9.0/24`. Null leaves the rings as they are. */
   rings: readonly string[] | null;
+  /** The user has not named `rings`, so one that does not work is left out instead of refused. */
+  areRingsOptional?: true;
   /** An existing configuration to use instead of a generated one. */
   file: GivenFile | null;
 }
@@ -39,6 +41,8 @@ export interface Finding {
   isFatal: boolean;
   /** The host whose port cannot be reached. */
   closedOn?: string;
+  /** The ring beyond ring 0 whose probe has failed. */
+  ring?: number;
 }
 
 export type Hosts = ReadonlyMap<string, HostFacts>;

@@ -32,7 +32,7 @@ argument_specs:
       quorate_rings:
         type: list
         elements: str
-        description: The networks for heartbeats besides ring 0, such as 10.0.1.0/24. Used when the cluster is created.
+        description: The networks for heartbeats besides ring 0, such as 10.0.1.0/24. Used when the cluster is created. By default, those that all hosts share.
       quorate_voter:
         type: bool
         default: false

@@ -22,6 +22,8 @@ import {
   type PackageFile,
   storeSshNames,
   waitForCluster,
+  withDefaultRings,
+  withoutFailedRings,
 } from "@quorate/provision";
 import { newClusterKeys } from "@quorate/runtime";
 import type { Output, CommandResult } from "../../output.ts";
@@ -72,7 +74,10 @@ export async function bringUp(
     const set = new HostSet(shells, { address: spec.address, service: spec.service });
     const hosts = await set.inspect();
     const clusterPorts = spec.file === null ? freePorts([...hosts.values()]) : spec.clusterPorts;
-    const plan = await planFor({ ...spec, clusterPorts }, hosts, set, { ...options, print });
+    const plan = await planFor(withDefaultRings({ ...spec, clusterPorts }, hosts), hosts, set, {
+      ...options,
+      print,
+    });
     const { cluster, findings, steps, opening } = plan;
     print(upPlanText({ ...plan, hosts }));
     if (cluster === null) throw refusalError(findings);
@@ -93,7 +98,9 @@ export async function bringUp(
       progress("Opening the ports, and testing them again…");
       await openPorts(opening, set, hosts, cluster.config);
       const { closed, tokenMs } = await probeHosts(measured, cluster, hosts, set);
-      reportLate(closed, progress);
+      const working = withoutFailedRings(measured, closed);
+      reportLate(working.findings, progress);
+      measured = working.spec;
       if (
         spec.tokenMs === null &&
         spec.file === null &&
@@ -145,13 +152,14 @@ async function planFor(
   if (cluster === null) return { spec, cluster, findings, steps: [], opening: [], worstMs: null };
   if (hosts.size > 1) print("The hosts test their connections to each other; this takes some seconds…\n");
   const { closed, tokenMs, worstMs } = await probeHosts(spec, cluster, hosts, set);
-  const offer = offerPorts(closed, hosts, options);
+  const working = withoutFailedRings(spec, closed, offerPorts(closed, hosts, options).findings);
+  const offer = offerPorts(working.findings, hosts, options);
   const all = [
     ...findings,
     ...offer.findings,
     ...(await testInstalled([...hosts.keys()], set, hosts, print)),
   ];
-  const measured = { ...spec, tokenMs: spec.tokenMs ?? tokenMs };
+  const measured = { ...working.spec, tokenMs: spec.tokenMs ?? tokenMs };
   const planned = all.some(({ isFatal }) => isFatal) ? null : evaluateSpec(measured, hosts).cluster;
   const steps = planned === null ? [] : stepsLeft(planned, hosts);
   return { spec: measured, cluster: planned, findings: all, steps, opening: offer.opening, worstMs };

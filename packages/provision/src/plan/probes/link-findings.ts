@@ -24,8 +24,10 @@ export function linkFindings(probed: readonly Probed[], ports: ClusterPorts, rin
     probe.peers.flatMap((peer): Finding[] => {
       const from = probed.find(({ address }) => address === peer.address)?.host ?? peer.address;
       const where = ring === 0 ? from : `${from} (${peer.address})`;
+      const onRing = ring === 0 ? {} : { ring };
       const blocked = (what: string, port: string, closedOn: string): Finding => ({
         closedOn,
+        ...onRing,
         code: "HOST_UNREACHABLE",
         host,
         what,
@@ -43,7 +45,7 @@ export function linkFindings(probed: readonly Probed[], ports: ClusterPorts, rin
       if (closed.length > 0 || peer.isHeardFull) return closed;
       const remedy = "Give all hosts, bridges and switches of that network the same MTU.";
       const what = `receives only small frames from ${where}, no full-sized ones`;
-      return [{ code: "HOST_UNREACHABLE", host, what, remedy, isFatal: true }];
+      return [{ code: "HOST_UNREACHABLE", host, what, remedy, isFatal: true, ...onRing }];
     }),
   );
 }
