@@ -17,6 +17,7 @@ import {
 } from "../../src/processes.ts";
 import { ipBatch, LAB_MARK } from "../../src/switch.ts";
 import type { LabPlan } from "../../src/plan.ts";
+import type { Decision } from "../../src/watch/decision-log.ts";
 import { ProductLab } from "../product-lab.ts";
 import { withConsole } from "../support/browser.ts";
 import { readVmPage } from "../support/browser-vms.ts";
@@ -117,14 +118,14 @@ describe.runIf(process.arch === "x64")("managed VMs", () => {
 
   it("run on when their host is cut off for 1.5 s, and for 5 s while it is the master", async () => {
     const host = ownerOf(await vmsNow(), "vm1");
-    const guests = guestsOn(host);
-    // The lab's own value is 0.
-    for (const vm of guests) await runQuorate(host, "vm", "policy", vm, "--relocate-after", "10s");
+    // The lab's own value is 0, with which a busy computer can cut off the other host's VM during an election.
+    const guests = ["vm1", "vm2"];
+    for (const vm of guests) await runQuorate(host, "vm", "policy", vm, "--relocate-after", "20s");
     const before = await answerOf("vm1");
     const gates = () => product.shell(host, "nft list set inet quorate_machines user");
-    await expect.poll(gates, { timeout: 10_000 }).toMatch(/timeout [89]s/);
-    const decisions: string[] = [];
-    const end = watchers.decisions.listen(({ code }) => decisions.push(code));
+    await expect.poll(gates, { timeout: LIMIT_MS }).toMatch(/timeout 1\ds/);
+    const decisions: Decision[] = [];
+    const end = watchers.decisions.listen((decision) => decisions.push(decision));
     for (const cutMs of [1500, 5000]) {
       const leader = cutMs === 5000 ? host : (product.ids.find((id) => id !== host) ?? host);
       if ((await product.converged()).master !== leader)
@@ -137,9 +138,11 @@ describe.runIf(process.arch === "x64")("managed VMs", () => {
       expect((await answerOf("vm1")).run).toBe(before.run);
     }
     end();
-    expect(decisions).toEqual(expect.arrayContaining(["VM_RUNS_ON", "VM_WAITS_FOR_HOST"]));
-    expect(decisions.filter((code) => /^VM_(PLACED|LEASE_LAPSED|PAUSED)/.test(code))).toEqual([]);
+    const codes = decisions.map(({ code }) => code);
+    expect(codes).toEqual(expect.arrayContaining(["VM_RUNS_ON", "VM_WAITS_FOR_HOST"]));
+    expect(decisions.filter(({ code }) => /^VM_(PLACED|LEASE_LAPSED|PAUSED)/.test(code))).toEqual([]);
     for (const vm of guests) await runQuorate(host, "vm", "policy", vm, "--relocate-after", "default");
+    await expect.poll(gates, { timeout: LIMIT_MS }).not.toMatch(/timeout 1\ds/);
     expectNoViolations();
   }, 180_000);
 
