@@ -1,4 +1,4 @@
-import { memoized, type Network, type NodeId, type Reason } from "@quorate/contracts";
+import { memoized, type Network, type NodeId, type Reason, WITNESS_RING } from "@quorate/contracts";
 import type { Observation, Observed } from "./heartbeat.ts";
 import { silenceSince } from "./failure-detector.ts";
 import { ageInRest } from "./short-heartbeats.ts";
@@ -21,7 +21,8 @@ export function evaluateNetworks({ state, nowUs, effects, reasons }: StepContext
     const { device } = network;
     const known = state.networks.find((each) => each.device === device);
     const { ring, sides, unknown } = groupsOn(state, device, nowUs);
-    const seen: Network = { device, addresses: [...network.addresses], ring, sides, unknown };
+    const groups = withWitness(state, sides, nowUs);
+    const seen: Network = { device, addresses: [...network.addresses], ring, ...groups, unknown };
     if (!isShared(seen, known)) return { ...seen, sides: [], unknown: allNodes(seen) };
     const text = sidesText(seen);
     const before = known === undefined ? null : sidesText(known);
@@ -43,6 +44,26 @@ export function evaluateNetworks({ state, nowUs, effects, reasons }: StepContext
   state.pendingPartitions = pendingPartitions;
 }
 
+/** Two hosts that do not reach each other are a tie. It goes against this one if only the other hears the witness. */
+function withWitness(
+  state: MembershipState,
+  sides: NodeId[][],
+  nowUs: number,
+): Pick<Network, "sides" | "hasWitnessFirst"> {
+  if (sides.length !== 2) return { sides };
+  const { self, config, peers } = state;
+  const witness = peers.find(({ node }) => node === config.witness);
+  if (witness?.state !== "failed" || nowUs < witness.sinceUs + config.timing.partitionDelayUs)
+    return { sides };
+  const [own = [], others = []] = sides[0]?.includes(self) === true ? sides : sides.toReversed();
+  const hearsWitness = (peer: PeerRecord) =>
+    others.includes(peer.node) &&
+    hearingOf(state, peer, { device: "", ring: WITNESS_RING }, nowUs)(witness.node);
+  return own.length === others.length && peers.some(hearsWitness)
+    ? { sides: [others, own], hasWitnessFirst: true }
+    : { sides };
+}
+
 /**
  * Whether a network is expected to connect hosts. A bridge of VMs may be host-local on purpose, so it counts only once
  * two hosts have reached each other on it.
@@ -53,7 +74,8 @@ function isShared({ addresses, sides }: Network, known: Network | undefined): bo
 
 /** Formats a partition as "4 8 | 2". Null when all hosts with known reach are connected. */
 function sidesText({ sides }: Network): string | null {
-  return sides.length < 2 ? null : sides.map((side) => side.join(" ")).join(" | ");
+  const sorted = sides.toSorted((one, other) => other.length - one.length || (one[0] ?? 0) - (other[0] ?? 0));
+  return sides.length < 2 ? null : sorted.map((side) => side.join(" ")).join(" | ");
 }
 
 function allNodes({ sides, unknown }: Network): NodeId[] {

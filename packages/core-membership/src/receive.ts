@@ -50,6 +50,10 @@ export function onDatagram(
   if (refusal !== null) state.counters[refusal] += 1;
   const known = state.peers.find((peer) => peer.node === envelope.node);
   if (refusal !== null || known === undefined) return;
+  if (state.isWithdrawn === true) {
+    if (envelope.ring !== known.links[0]?.ring) return;
+    state.isWithdrawn = false;
+  }
   const restarted = known.incarnation !== envelope.incarnation;
   if (!restarted && known.bootId !== heartbeat.bootId) {
     state.counters.refused_boot_mismatch += 1;

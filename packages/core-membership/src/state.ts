@@ -105,6 +105,8 @@ export interface MembershipState {
   /** Which hosts reach each other on each network, and the partitions that are not reported yet. */
   readonly networks: readonly Network[];
   readonly pendingPartitions: readonly PendingPartition[];
+  /** Set while only heartbeats on ring 0 count (ADR 95). */
+  readonly isWithdrawn?: boolean;
   /** The revision that the local evaluator reports as stored. */
   readonly storedConfig: ConfigRef | null;
   /**

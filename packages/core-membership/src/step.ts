@@ -47,6 +47,8 @@ export type MembershipInput =
   | { readonly kind: "observes"; readonly observes: readonly Observed[] }
   /** A fault of this node's sockets. Null when there is none. */
   | { readonly kind: "own-problem"; readonly problem: Reason | null }
+  /** Further rings are to be ignored until a peer is heard on ring 0. */
+  | { readonly kind: "withdraw" }
   | { readonly kind: "leave" };
 
 export interface StartOptions {
@@ -149,6 +151,8 @@ function take(context: StepContext, input: MembershipInput): void {
     case "own-problem":
       state.ownProblem = input.problem;
       return evaluateAll(context);
+    case "withdraw":
+      return onWithdraw(context);
     case "leave":
       return onLeave(context);
     default:
@@ -193,6 +197,14 @@ function forgetOld({ state, nowUs }: StepContext): void {
   if (newest === undefined || nowUs - newest <= state.config.timing.memoryUs) return;
   state.raises = [];
   state.identityProblem = null;
+}
+
+function onWithdraw({ state, reasons }: StepContext): void {
+  if (state.isWithdrawn === true) return;
+  state.isWithdrawn = true;
+  const message =
+    "This host has lost ring 0 and the SAN of its VMs. It ignores its other rings until ring 0 is back, so that other hosts can take the VMs.";
+  reasons.push({ code: "withdrawn", message, facts: {} });
 }
 
 function onRefused({ state, nowUs }: StepContext, node: NodeId, code: string): void {

@@ -139,3 +139,17 @@ describe("reach on a bridge of VMs", () => {
     expect(networkOf(joined, 1).sides).toEqual([[1], [2], [3]]);
   });
 });
+
+it("a host that has withdrawn hears nobody on ring 1, until it hears a peer on ring 0", () => {
+  const world = settled(0, false);
+  for (const other of [2, 3]) world.cut(other, 1);
+  world.run(2 * T);
+  expect(world.seen(1, 2).state).toBe("joined");
+  world.input(1, { kind: "withdraw" });
+  world.run(3 * T);
+  expect([world.seen(1, 2).state, world.seen(2, 1).state]).toEqual(["failed", "one-way"]);
+  world.heal();
+  world.cut(3, 1);
+  world.run(T);
+  expect([world.seen(1, 2).state, world.seen(1, 3).state]).toEqual(["joined", "joined"]);
+});

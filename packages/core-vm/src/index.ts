@@ -14,6 +14,7 @@ export {
   type StorageWatchState,
 } from "./agent/storage-watch.ts";
 export { warmUpRestart } from "./agent/warm-up.ts";
+export { lacksRingZero, shouldWithdraw } from "./ring-zero.ts";
 export { type Departure, departureOf } from "./departure.ts";
 export {
   afterCommand,

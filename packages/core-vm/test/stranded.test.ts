@@ -102,10 +102,10 @@ describe("a master", () => {
     expect(master.orderTo(3)).not.toMatchObject({ placement: OLD });
   });
 
-  it("waits a little for the last host to notice when the storage is back for all", () => {
+  it("begins storage_patience anew when the storage is back for the others", () => {
     const master = stranded([1, 2, 3]);
     for (const node of [1, 3]) Object.assign(master.hosts.get(node) ?? {}, { change: {} });
-    master.advance([1, 2, 3], 6_000_000);
+    master.advance([1, 2, 3], STORAGE_TIMEOUT_US - 1_000_000);
     expect(master.orderTo(2)).toMatchObject({ kind: "run" });
     master.advance([1, 2, 3], 2_000_000);
     expect(master.orderTo(2)).toMatchObject({ kind: "destroy" });

@@ -19,7 +19,7 @@ export function clusterOf(
   seed: number,
   nodes: number,
   tokenMs: number,
-  { hasWitness, hasDevices }: Pick<Generator, "hasWitness" | "hasDevices"> = {},
+  { hasWitness, hasDevices, hasTwoRings }: Pick<Generator, "hasWitness" | "hasDevices" | "hasTwoRings"> = {},
 ): ClusterSetup {
   const random = Random.forked(seed, "cluster");
   return {
@@ -29,7 +29,7 @@ export function clusterOf(
       prio: random.chance(0.1) && index > 2 ? 0 : 100 - index,
       votes: 1,
     })),
-    rings: random.chance(0.3) ? 2 : 1,
+    rings: random.chance(0.3) || hasTwoRings === true ? 2 : 1,
     transport: random.chance(0.3) ? "udp" : "udpu",
     ...(hasWitness === true ? { witness: nodes + 1 } : {}),
     ...(hasDevices === true ? { headStartMs: HEAD_START_TOKENS * tokenMs } : {}),

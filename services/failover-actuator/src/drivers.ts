@@ -42,6 +42,7 @@ export interface VmDrivers {
   persistentDomains(config: VmsConfig): PersistentDomains;
   diskHolds(runDir: string): DiskHolds;
   gate(): VmGate;
+  carrier: Carrier;
   extensions?: ExtensionThread["vms"];
   firmwareDisk(): FirmwareDisk;
   daemonTest(config: VmsConfig): DaemonTest;

@@ -74,6 +74,7 @@ export function createRealDrivers(
         ready = undefined;
         return gate;
       },
+      carrier: createRealCarrier(ipTool),
       extensions: extensionThread.vms,
       powerDevice: (config) => createFenceAgent(context, config),
       firmwareDisk: () => new FirmwareDisk(context),

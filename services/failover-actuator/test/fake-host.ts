@@ -96,6 +96,7 @@ export class FakeHost {
         hypervisor: () => createFakeHypervisor(this.libvirt),
         diskHolds: (runDir: string) => new DiskHolds(context, runDir),
         persistentDomains: () => new PersistentDomains(context, "test:///default"),
+        carrier: createFakeCarrier(this.kernel),
         gate: () => createFakeVmGate(context, { kernel: this.vmKernel }),
         powerDevice: (config) => createFenceAgent(context, config),
         watchdog: () => createFakeWatchdog(new FakeWatchdogDevice()),

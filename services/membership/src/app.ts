@@ -167,6 +167,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
     bridges = devices;
     loop.configure(current.config, bridges);
   });
+  bus.subscribeLocal("withdraw", () => loop.input({ kind: "withdraw" }));
   bus.serve("membership", "status", () => ({
     version: QUORATE_VERSION,
     peers: loop.peers(),

@@ -103,6 +103,9 @@ export const BridgesMessageSchema = z.object({
   devices: z.array(z.string()).max(BRIDGES_MAX),
 });
 
+/** From the failover-actuator to membership: ignore all further rings, until a peer is heard on ring 0. */
+export const WithdrawMessageSchema = z.object({ stampUs: MicrosecondsSchema });
+
 /** The connectivity between the hosts on one network, which carries a cluster address or VMs. */
 export const NetworkSchema = z.object({
   /** The interface to this network, as the configuration names it. */
@@ -118,18 +121,21 @@ export const NetworkSchema = z.object({
   sides: z.array(z.array(NodeIdSchema)),
   /** The nodes, among this one and the joined peers, whose partition is unknown. */
   unknown: z.array(NodeIdSchema),
+  /** The first partition hears the witness, and this node does not. */
+  hasWitnessFirst: z.boolean().optional(),
 });
 export type Network = z.infer<typeof NetworkSchema>;
 
 /**
  * Returns the largest partition of the network if it is certainly larger than that of `node`, or else null. A tie does
- * not count, and nodes whose partition is unknown are counted on the side of `node`.
+ * not count unless the witness decides it, and nodes whose partition is unknown are counted on the side of `node`.
  */
-export function largerPartition({ sides, unknown }: Network, node: NodeId): readonly NodeId[] | null {
+export function largerPartition(network: Network, node: NodeId): readonly NodeId[] | null {
+  const { sides, unknown, hasWitnessFirst = false } = network;
   const own = sides.find((side) => side.includes(node));
   const [others] = sides;
-  if (own === undefined || others === undefined) return null;
-  return others.length > own.length + unknown.length ? others : null;
+  if (own === undefined || others === undefined || others === own) return null;
+  return others.length + Number(hasWitnessFirst) > own.length + unknown.length ? others : null;
 }
 
 /** From membership to all local services: the state of every peer. It is sent on every change and every T. */

@@ -28,6 +28,7 @@ export const BUS_CLIENT_PORT = 7422;
 export const LOCAL_TOPICS = [
   "ballot",
   "bridges",
+  "withdraw",
   "heard",
   "heard-short",
   "peers",

@@ -83,6 +83,8 @@ export const InstanceReportSchema = z.object({
   cutOff: z.array(z.string()).optional(),
   /** The equivalents of `cutOff` by node, for hosts that map the VM's libvirt networks to other bridges. */
   cutOffAs: z.record(z.string(), z.array(z.string())).optional(),
+  /** The VM's storage does not respond here. */
+  unserved: z.boolean().optional(),
   /**
    * The VM's storage has not responded here for `storage_patience`, so the VM may be relocated to a host that reaches
    * it.
@@ -162,6 +164,8 @@ export const VmReportSchema = z.object({
   storageGone: z.array(z.string()),
   /** The interfaces on which the other hosts reach each other but not this host. */
   networkGone: z.array(z.string()).optional(),
+  /** With ring 0 alone, this host would have no quorum. */
+  withoutRingZero: z.boolean().optional(),
   /** The bridges that the host's VMs use. */
   bridges: z.array(z.string()).optional(),
   /** The hypervisor does not respond, so the instances are unknown and nothing is placed on this host. */

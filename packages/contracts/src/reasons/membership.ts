@@ -73,6 +73,11 @@ export const MEMBERSHIP_DECISIONS = {
     rule: "Hosts count as cut off from each other on the network of the cluster address when they have not heard each other there for 1.3 tokens.",
     otherwise: "If heartbeats had passed there in both directions, the hosts would not count as cut off.",
   },
+  withdrawn: {
+    weight: "important",
+    rule: "A host that has lost ring 0 and a SAN ignores its other rings, if none of its VMs is healthy and another host reaches that SAN. A VM that waits for a SAN can be restarted elsewhere only once its host is fenced.",
+    otherwise: "It ends when the host hears another one on ring 0.",
+  },
   "network-whole": {
     weight: "detail",
     rule: "Hosts reach each other on a network as soon as they hear each other there, directly or through a third host.",

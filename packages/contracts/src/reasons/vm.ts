@@ -363,9 +363,9 @@ export const VM_DECISIONS = {
   },
   VM_STRANDED: {
     weight: "important",
-    rule: "A VM whose storage has not served it on its host for `storage_patience`, and answers another host with room, is killed and started there. Its host closes its gates first, and confirms that nothing of it is left.",
+    rule: "A VM whose storage has not served it on its host for `storage_patience`, and answers another host with room, is killed and started there. On a host that has lost ring 0 that happens after `relocate_after`, and also to a VM that has lost its bridge and was not moved. Its host closes its gates first, and confirms that nothing of it is left.",
     otherwise:
-      "If the storage had answered its host in time, or had answered no host, the VM would have waited and kept its memory.",
+      "If the storage or the bridge had returned in time, or had been lost for all hosts, the VM would have waited and kept its memory.",
   },
   VM_RESTARTING: {
     weight: "notable",

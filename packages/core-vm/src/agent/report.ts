@@ -69,6 +69,7 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
     storageGone: state.storageGone,
     ...(state.network.gone.length === 0 ? {} : { networkGone: [...state.network.gone] }),
     ...(state.network.used.length === 0 ? {} : { bridges: [...state.network.used] }),
+    ...(state.network.withoutRingZeroSinceUs !== undefined && { withoutRingZero: true }),
     ...(state.unmanaged?.length ? { unmanaged: [...state.unmanaged] } : {}),
     ...(namesakes.length > 0 && { namesakes }),
     ...(state.grace.isConfirmed && { graceEpoch: state.grace.times?.epoch }),
@@ -116,7 +117,8 @@ function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | 
   if (cutOff.length > 0) report.cutOff = [...cutOff];
   const cutOffAs = cutOff.length > 0 ? state.network.cutOffAs?.[vm] : undefined;
   if (cutOffAs !== undefined) report.cutOffAs = cutOffAs;
-  if (isStranded(context, facts)) report.stranded = true;
+  if (isUnserved(state, facts)) report.unserved = true;
+  if (report.unserved === true && isOutOfPatience(context, facts)) report.stranded = true;
   if (staysBehind(state, facts)) report.stays = true;
   if (runsUnprotected(facts)) report.unprotected = true;
   if (
@@ -138,21 +140,22 @@ function isHypervisorSilent(context: VmContext): boolean {
 }
 
 /**
- * Whether the VM's disk has stalled here for so long that a restart elsewhere is worth the loss of its memory. This
- * excludes VMs that are not gated or are unprotected, and a VM that was redefined while running, whose record does not
- * list the storages that it uses.
+ * Whether the VM's disk has stalled here. This excludes VMs that are not gated or are unprotected, and a VM that was
+ * redefined while running, whose record does not list the storages that it uses.
  */
-function isStranded(context: VmContext, { vm, record }: VmFacts): boolean {
-  const { config, storageGone, unserved } = context.state;
-  const sinceUs = unserved[vm];
-  if (record === null || sinceUs === undefined || config.storageTimeoutUs === null) return false;
+function isUnserved({ storageGone, unserved }: VmHostState, { vm, record }: VmFacts): boolean {
+  if (record === null || unserved[vm] === undefined) return false;
   if (!isGated(record) || record.unprotected !== undefined) return false;
   if ((record.started?.definition ?? record.definition) !== record.definition) return false;
-  if (!record.storages.some((storage) => storageGone.includes(storage))) return false;
+  return record.storages.some((storage) => storageGone.includes(storage));
+}
+
+/** Whether it has stalled for so long that a restart elsewhere is worth the loss of the VM's memory. */
+function isOutOfPatience(context: VmContext, { vm }: VmFacts): boolean {
+  const { config, unserved, withoutLeaseAtUs = 0 } = context.state;
+  if (config.storageTimeoutUs === null) return false;
   // The outage that cost the lease may have cut the storage off too, which then needs a moment to answer again.
-  const endUs = Math.max(sinceUs, context.state.withoutLeaseAtUs ?? 0) + config.storageTimeoutUs;
-  if (context.nowUs < endUs) wakeAt(context, endUs);
-  return context.nowUs >= endUs;
+  return !waitsUntil(context, Math.max(unserved[vm] ?? 0, withoutLeaseAtUs) + config.storageTimeoutUs);
 }
 
 /** The source of a live migration may begin to send only when the target is prepared and can read its storage. */

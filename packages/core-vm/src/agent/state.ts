@@ -49,7 +49,8 @@ export interface VmGrant {
   outInTerm?: number;
 }
 
-export interface VmHostConfig extends Pick<VmsConfig, "rules" | "startsPerNode" | "readyAfterMs"> {
+export interface VmHostConfig
+  extends Pick<VmsConfig, "rules" | "startsPerNode" | "readyAfterMs" | "relocateAfterMs"> {
   node: NodeId;
   tokenUs: number;
   /** The host's capacity, for the planner. */
@@ -270,6 +271,8 @@ export interface VmHostState extends StepLedger<VmStep> {
     cutOff: Readonly<Record<VmId, readonly string[]>>;
     cutOffAs?: Readonly<Record<VmId, InstanceReport["cutOffAs"]>> | undefined;
     used: readonly string[];
+    /** Since when this host has owed its quorum to further rings. */
+    withoutRingZeroSinceUs?: number;
   };
   /** The disks of the domains that run here without Quorate. */
   unmanaged?: readonly UnmanagedDisks[];

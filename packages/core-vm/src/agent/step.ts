@@ -98,7 +98,7 @@ export type VmHostInput =
   | { kind: "unserved"; vms: readonly VmId[] }
   /** The devices on which other hosts reach each other but not this one, and which of them each VM's NICs are on. */
   | ({ kind: "network" } & Pick<VmHostState["network"], "gone" | "cutOff" | "cutOffAs"> &
-      Partial<Pick<VmHostState["network"], "used">>)
+      Partial<Pick<VmHostState["network"], "used">> & { withoutRingZero?: boolean })
   /** This host is being stopped and has `leftUs` left to do so. The caller repeats this input throughout the stop. */
   | ({ kind: "leave" } & LeaveRequest)
   | { kind: "config"; config: VmHostConfig }
@@ -212,6 +212,9 @@ function take(context: VmContext, input: VmHostInput): void {
         cutOff: input.cutOff,
         cutOffAs: input.cutOffAs,
         used: input.used ?? [],
+        ...(input.withoutRingZero === true && {
+          withoutRingZeroSinceUs: state.network.withoutRingZeroSinceUs ?? nowUs,
+        }),
       };
       return;
     case "leave":

@@ -25,6 +25,7 @@ import { whyNotRestarted } from "./restart-check.ts";
 import { isIn, type MasterState, type OwnedEntry, type RelocatorContext, type VmEntry } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { RETRY_MOST_US } from "./states/placed.ts";
+import { lacksReplicationLink, waitsForBridge } from "./unreachable.ts";
 import { changeState } from "./vm-state.ts";
 
 const MOVE_REQUEST_TOKENS = 2;
@@ -53,16 +54,17 @@ export function beginMoves(context: RelocatorContext): void {
     const isLeftAlone = newest.record.move === "restart" && isBackSoon(context, entry.state.owner);
     endDrainPause(context, entry);
     const hasNoDisk = hasFailedCopy(context, entry.state.owner, newest.record);
-    const isUrgent = asked !== undefined || (leaves && !isLeftAlone) || lost !== null || hasNoDisk;
+    const isUrgent = asked !== undefined || (leaves && !isLeftAlone) || hasNoDisk;
     const isDrained = () =>
       blocked.includes(entry.state.owner) &&
       !drainWaitsForBackup(context, entry) &&
       !isDrainPaused(context, entry);
-    const wanted = isUrgent || isDrained();
-    if (!wanted || waitsUntil(context, entry.retryAtUs) || !isMovable(context, entry, newest.record))
-      continue;
+    const isWanted = isUrgent || (lost === null && isDrained());
+    if (!isWanted && lost === null) continue;
+    if (waitsUntil(context, entry.retryAtUs) || !isMovable(context, entry, newest.record)) continue;
     const isLive = goesLive(entry, newest.record) && !restartsForProcessor(context, entry, newest, asked?.to);
     if (isLive && waitsForSlot(context, entry, entry.state.owner)) continue;
+    if (!isLive && !isWanted && waitsForBridge(context, entry, newest.record)) continue;
     const target = asked?.to ?? targetOf(context, entry, newest, isLive);
     if (target === null || target === entry.state.owner) continue;
     if (!canReceive(context, entry, newest.record, target)) continue;
@@ -136,7 +138,7 @@ function restartsForProcessor(
  */
 function unreachedAt(context: RelocatorContext, { vm, state }: OwnedEntry, record: VmRecord): string | null {
   const { owner } = state;
-  if (lacksStorage(context, owner, record)) return null;
+  if (lacksStorage(context, owner, record) || lacksReplicationLink(context, owner, record)) return null;
   return instanceAt(context, owner, vm)?.cutOff?.join(", ") ?? null;
 }
 

@@ -5,7 +5,8 @@ import { paceAfterInput, paceAfterPass } from "./pace.ts";
 import { clearStoppingHosts } from "./stopping-hosts.ts";
 import { disownReplaced } from "./desired-holds.ts";
 import { isReading, withdrawQueuedStarts } from "./disk-holds.ts";
-import { leaveStorages } from "./stranded.ts";
+import { relocateStranded } from "./stranded.ts";
+import { noteUnreachable } from "./unreachable.ts";
 import { recognise } from "./recognise.ts";
 import { WAITS_FOR_HOST } from "./relocate-after.ts";
 import { placeAll } from "./place.ts";
@@ -117,12 +118,13 @@ function makePass(
   if (input.kind === "move") askToMove(masterState, input, nowUs);
   reviewGuests(context);
   withdrawQueuedStarts(context);
+  noteUnreachable(context);
   const keepsVmsUp = !isClusterStopping(context);
   if (keepsVmsUp) {
     placeAll(context);
     beginMoves(context);
     balance(context);
-    leaveStorages(context);
+    relocateStranded(context);
   }
   clearStoppingHosts(context);
   orderShutdowns(context);

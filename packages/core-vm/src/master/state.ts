@@ -32,6 +32,7 @@ export interface RelocatorConfig {
   storageSettleUs: number;
   /** How long after its last heartbeat a lost host keeps those VMs that do not set their own `relocate_after`. */
   relocateAfterUs: number;
+  storagePatienceUs: number;
   /** How long after this host's boot the master waits for hosts that it has not yet heard. */
   bootGraceUs: number;
   /** When this host's kernel started, on its CLOCK_MONOTONIC. */
@@ -114,6 +115,8 @@ export interface VmEntry {
   plannedOn?: NodeId | undefined;
   /** Since when the VM is to be shut down, and whether that waits for VMs that start after it. */
   shutdownWait?: { sinceUs: number; isHeld: boolean } | undefined;
+  /** Since when the VM has lacked its bridge or its storage, while another host has them. */
+  unreachableSinceUs?: number | undefined;
   /** Since when this master has seen the VM's probe fail. */
   failingSinceUs?: number | undefined;
   /** Why that may not be the guest's fault. */

@@ -45,7 +45,7 @@ export type VmState = Readonly<
   | { name: "restarting"; owner: NodeId; restart: Restart }
   /** The owner is stopping and shuts the VM down, because it cannot be migrated live. */
   | { name: "stopping-with-host"; owner: NodeId }
-  /** The VM's disk has stalled on the owner, which destroys it without a shutdown. */
+  /** The VM has lost its storage or its network on the owner, which destroys it without a shutdown. */
   | { name: "stranded"; owner: NodeId; restart: Restart }
   /** The VM has ended on its previous owner as ordered, and waits for its next start. */
   | { name: "between-hosts"; owner: null; restart: Restart }

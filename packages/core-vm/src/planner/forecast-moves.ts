@@ -23,8 +23,10 @@ export function forecastMoves(
     quorumStatus: { ...quorumStatus, disarmed: false },
   };
   const context = forecastContext(supposed, nowUs);
-  for (const entry of Object.values(context.masterState.table))
+  for (const entry of Object.values(context.masterState.table)) {
     entry.retryAtUs = Math.min(entry.retryAtUs, nowUs);
+    entry.unreachableSinceUs = -Infinity;
+  }
   beginMoves(context);
   return context;
 }

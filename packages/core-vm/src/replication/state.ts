@@ -115,7 +115,7 @@ export type ReplicationOutcome =
 /**
  * What this host's VM core does with the disks.
  * - `owner`: an instance exists or is being started, under a confirmed placement and a valid lease.
- * - `unconfirmed`: an instance exists, but the master may have given the VM to another host.
+ * - `unconfirmed`: an instance exists, but the master may have given the VM to another host, or is about to.
  * - `outgoing`: the owner's instance is the source of a live migration that may still complete. Its I/O waits while
  *   the copies are not connected, so the VM core must then cancel the migration.
  * - `incoming`: the instance is the target of a live migration that is not complete.

@@ -1,8 +1,9 @@
 /** Decides what this host's instances do with a copy. */
-import { type Replication, replicationOfStorage, type VmId } from "@quorate/contracts";
+import { type NodeId, type Replication, replicationOfStorage, type VmId } from "@quorate/contracts";
 import { diskUseOf } from "../agent/disk-use.ts";
 import type { VmFacts, VmHostState } from "../agent/state.ts";
 import { mayRunUnplaced } from "../agent/unmanaged.ts";
+import { ownCopyOf } from "./current.ts";
 import { copyOn } from "./records.ts";
 import type { DiskUse, ReplicationState } from "./state.ts";
 
@@ -17,6 +18,8 @@ export interface UseSources {
   isSwitching(replication: Replication["id"]): boolean;
   /** Whether the VM's instance is being destroyed. */
   isAborted(vmNumber: number): boolean;
+  /** The devices on which another host has reported that it is cut off. */
+  networksGoneAt(node: NodeId): readonly string[];
 }
 
 /** An instance of the VM to which a replication belongs. */
@@ -31,6 +34,9 @@ export interface InstanceOfCopy {
   readonly isAborted: boolean;
   readonly isDestroyed: boolean;
 }
+
+/** A bridge counts as lost up to this much later than a ring on the same cable. */
+const BRIDGE_VERDICT_TOKENS = 0.6;
 
 const WITH_INSTANCE = new WeakMap<VmHostState, readonly VmFacts[]>();
 
@@ -61,7 +67,9 @@ export function useOfCopy(
   }
   // An instance that Quorate did not start has the administrator's paths. It counts until it is certainly gone.
   if (facts.instance?.placement === null) return "direct";
-  const use = diskUseOf(host, facts, nowUs);
+  const own = diskUseOf(host, facts, nowUs);
+  const isHeld = own === "owner" && awaitsFailover({ host, copies }, id, facts, sources, nowUs);
+  const use = isHeld ? "unconfirmed" : own;
   const order = host.orders[facts.vm]?.order;
   const record = order?.kind === "incoming" ? order.record : facts.record;
   if (record === null) return use;
@@ -75,6 +83,32 @@ export function useOfCopy(
     isAborted: sources.isAborted(vmNumber),
     isDestroyed: facts.destroyed,
   });
+}
+
+/**
+ * Whether the VM is about to be restarted on the other copy, because this host has lost ring 0 and the VM's bridge. If
+ * this copy went on alone, it would outdate the other one, and the VM would have to stay here (ADR 95).
+ */
+function awaitsFailover(
+  { host, copies }: { host: VmHostState; copies: ReplicationState },
+  id: string,
+  { vm, record }: VmFacts,
+  sources: UseSources,
+  nowUs: number,
+): boolean {
+  const { config, network } = host;
+  const facts = copies.copies[id];
+  if (network.withoutRingZeroSinceUs === undefined || facts === undefined) return false;
+  const { other, peer, seen } = ownCopyOf(copies, facts) ?? {};
+  if (other?.isCurrent !== true || peer?.isUsable !== true || seen?.isPrimary !== true) return false;
+  const elapsedUs = nowUs - network.withoutRingZeroSinceUs;
+  if (elapsedUs < BRIDGE_VERDICT_TOKENS * config.tokenUs) return true;
+  const lost = network.cutOff[vm] ?? [];
+  const lostThere = sources.networksGoneAt(other.node);
+  if (lost.length === 0 || lost.some((device) => lostThere.includes(device))) return false;
+  // The master may be unable to restart it, for example for lack of memory. It may still be of use on another bridge.
+  const relocateAfterMs = record?.relocateAfterMs ?? config.relocateAfterMs ?? 0;
+  return elapsedUs < relocateAfterMs * 1000 + (config.storageTimeoutUs ?? 0);
 }
 
 export function useByInstance(state: ReplicationState, id: string, instance: InstanceOfCopy): DiskUse {

@@ -58,6 +58,7 @@ export class MasterBench {
       tokenUs: TOKEN_US,
       storageSettleUs: SETTLE_US,
       relocateAfterUs: 0,
+      storagePatienceUs: 30_000_000,
       bootGraceUs: 0,
       bootedAtUs: 0,
       devices: [],

@@ -240,6 +240,7 @@ export function relocatorConfig(node: NodeId, bootedAtUs: number) {
     tokenUs: TOKEN_US,
     storageSettleUs: SETTLE_US,
     relocateAfterUs: 0,
+    storagePatienceUs: 2_500_000,
     bootGraceUs: 5_000_000,
     bootedAtUs,
     devices: [],

@@ -7,7 +7,7 @@ import { parseOrNull } from "../or-null.ts";
 import { poll } from "../processes.ts";
 import { inviteWitness } from "../test-bed.ts";
 import { type EmulatedHost, LIMIT_MS } from "./emulated-host.ts";
-import type { StorageBed } from "./storage-bed.ts";
+import { type StorageBed, storageAddressOf } from "./storage-bed.ts";
 
 /** Like all durations in the configuration, this is in the test bed's slow time. */
 export const TOKEN_MS = 3000;
@@ -28,8 +28,11 @@ $server = IO::Socket::INET->new(LocalPort => ${SERVICE_PORT}, Listen => 64, Reus
 while ($client = $server->accept) { sysread $client, $_, 4096; print $client "HTTP/1.0 200 OK\\r\\n\\r\\n"; close $client }
 `;
 
-function configuration(hosts: readonly EmulatedHost[]): string {
-  const nodes = hosts.map(({ id, address }) => `node {\nring0_addr: ${address}\nnodeid: ${id}\n}\n`);
+function configuration(hosts: readonly EmulatedHost[], hasTwoRings: boolean): string {
+  const ring1 = (address: string) => (hasTwoRings ? `ring1_addr: ${storageAddressOf(address)}\n` : "");
+  const nodes = hosts.map(
+    ({ id, address }) => `node {\nring0_addr: ${address}\n${ring1(address)}nodeid: ${id}\n}\n`,
+  );
   return `totem {\nversion: 2\ncluster_name: storage\nconfig_version: 1\ntransport: udpu\ntoken: ${TOKEN_MS}\n}
 cluster_ip {\naddress: ${VIP}\nCloudIpDev: vmbr0\nCloudMask: 24\n}
 ihttpd {\ncount: 1\nport0: ${SERVICE_PORT}\n}
@@ -43,7 +46,7 @@ export async function startCluster(
   bed: StorageBed,
   print: (line: string) => void,
   server: "witness" | "host" = "witness",
-  { hasRealTime = false } = {},
+  { hasRealTime = false, hasTwoRings = false } = {},
 ): Promise<void> {
   await Promise.all(
     [...bed.hosts, bed.server].map(async (computer) => {
@@ -56,7 +59,7 @@ export async function startCluster(
     }),
   );
   print("Quorate is installed.");
-  await formCluster(bed, server === "host" ? [bed.server] : []);
+  await formCluster(bed, server === "host" ? [bed.server] : [], hasTwoRings);
   print("The hosts form a cluster.");
   if (server === "host") return;
   await addWitness(bed);
@@ -68,13 +71,17 @@ export async function installPackage(computer: EmulatedHost): Promise<void> {
   await computer.run(`dpkg --force-unsafe-io --install ${PACKAGE}`);
 }
 
-export async function formCluster(bed: StorageBed, further: readonly EmulatedHost[] = []): Promise<void> {
+export async function formCluster(
+  bed: StorageBed,
+  further: readonly EmulatedHost[] = [],
+  hasTwoRings = false,
+): Promise<void> {
   const [first, second] = bed.hosts;
   const hosts = [first, second, ...further];
   await first.run(`cat > ${SERVICE_FILE}`, { input: SERVICE });
   const files = await first.run(
     `cat > /etc/quorate/cluster.conf; quorate init --node-id ${first.id} >&2; tar -cC /etc quorate | base64`,
-    { input: configuration(hosts) },
+    { input: configuration(hosts, hasTwoRings) },
   );
   for (const host of hosts.slice(1))
     await host.run(`base64 -d | tar -xC /etc; quorate init --node-id ${host.id}`, { input: files });

@@ -13,7 +13,7 @@ export type Disturbance = {
   run(bed: StorageBed, host: EmulatedHost, vms: readonly WriterVm[]): Promise<EmulatedHost>;
 };
 
-const tokens = (count: number) => sleep(count * TOKEN_MS * SLOWDOWN);
+export const tokens = (count: number) => sleep(count * TOKEN_MS * SLOWDOWN);
 
 const STORAGE_BLIP: Disturbance = {
   name: "storage-blip",

@@ -48,7 +48,7 @@ export class StorageBed {
     invariant(first !== undefined && second !== undefined, "the lab has at least two hosts");
     const common = { root, hasSlowTime };
     const emulate = (plan: typeof first, imageDisk: SectorBytes) => {
-      const addresses = [plan.port.address.replace(/.*\./, "10.0.9.")];
+      const addresses = [storageAddressOf(plan.port.address)];
       return new EmulatedHost(
         { ...plan, ...common, isLikeEl, imageDisk, storagePort: storagePortOf(plan.id, addresses) },
         resources,
@@ -103,6 +103,11 @@ export class StorageBed {
     await tryCommand(["nsenter", "--target", String(holder.pid), "--mount", "--", ...sweep]);
     for (const process of [holder, this.#client]) signalProcess(process, "SIGKILL");
   }
+}
+
+/** A host's address on the storage network, given that on the cluster's. */
+export function storageAddressOf(address: string): string {
+  return address.replace(/.*\./, "10.0.9.");
 }
 
 function portName(id: number, network: Network): string {

@@ -10,6 +10,7 @@ import {
   QuorumMessageSchema,
   ReportMessageSchema,
   StoredMessageSchema,
+  WithdrawMessageSchema,
 } from "@quorate/contracts";
 import type { z } from "zod";
 
@@ -17,6 +18,7 @@ import type { z } from "zod";
 export const LOCAL_SCHEMAS = {
   ballot: VoterStateMessageSchema,
   bridges: BridgesMessageSchema,
+  withdraw: WithdrawMessageSchema,
   heard: HeardMessageSchema,
   "heard-short": HeardShortMessageSchema,
   peers: PeersMessageSchema,

@@ -21,5 +21,7 @@ export type Generator = {
   hasWitness?: true;
   /** The generator runs on two hosts with power devices and no third vote. */
   hasDevices?: true;
+  /** The generator needs a second ring, which other clusters have only by chance. */
+  hasTwoRings?: true;
   generate(input: GeneratorInput): Schedule;
 };

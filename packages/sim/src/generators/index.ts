@@ -9,6 +9,7 @@ import { mixed } from "./mixed.ts";
 import { narrow } from "./narrow/index.ts";
 import { olderHosts } from "./older-hosts.ts";
 import { relocateAfter } from "./relocate-after.ts";
+import { ringZero } from "./ring-zero.ts";
 import { slowSteps } from "./slow-steps.ts";
 import { stalls } from "./stalls.ts";
 import { storageGenerators } from "./storage.ts";
@@ -33,6 +34,7 @@ export const GENERATORS: readonly Generator[] = [
   ...stalls,
   ...toolGenerators,
   ...leaseGrace,
+  ...ringZero,
 ];
 
 export function generatorNamed(name: string): Generator | undefined {

@@ -51,7 +51,9 @@ export class Node extends Host {
   constructor(world: NodeWorld, id: NodeId, text: string) {
     super(world, id, firstRevision(text));
     const { checker, commandChecker, network } = world;
-    this.membership = new MembershipProcess(this, network, (networks) => this.actuator.onNetworks(networks));
+    this.membership = new MembershipProcess(this, network, (message) =>
+      this.actuator.onPeers(message, () => this.membership.withdraw()),
+    );
     this.evaluator = new EvaluatorProcess(this, checker, (message) => this.actuator.onQuorum(message));
     const find: RecordsDeps["find"] = (node) => world.hosts.get(node)?.distributor.records ?? null;
     const notice: RecordsDeps["notice"] = (node, ref) =>

@@ -1,4 +1,4 @@
-import { guards, seedsOf } from "./mutation.ts";
+import { edit, guards, seedsOf } from "./mutation.ts";
 
 const REPORT = "packages/core-vm/src/agent/report.ts";
 const RELOCATE_AFTER = "packages/core-vm/src/master/relocate-after.ts";
@@ -11,8 +11,8 @@ export const STAYING = guards({
     edits: [
       {
         file: REPORT,
-        find: "  return context.nowUs >= endUs;",
-        replace: "  return context.nowUs >= sinceUs;",
+        find: "withoutLeaseAtUs) + config.storageTimeoutUs)",
+        replace: "withoutLeaseAtUs))",
       },
     ],
     breaks: "liveness",
@@ -118,20 +118,36 @@ export const STAYING = guards({
     edits: [
       {
         file: REPORT,
-        find: "  const sinceUs = unserved[vm];",
-        replace: "  const sinceUs = unserved[vm] ?? 0;",
+        find: "record === null || unserved[vm] === undefined",
+        replace: "record === null",
       },
     ],
     breaks: "liveness",
     attempts: [seedsOf("machines-storage-away", 30)],
+  },
+  "bridge-may-return": {
+    rule: "A VM that has lost its bridge is shut down for a move only after `relocate_after`.",
+    edits: edit(
+      "packages/core-vm/src/master/unreachable.ts",
+      "return waitsUntil(context, sinceUs +",
+      "return waitsUntil(context, 0 * sinceUs +",
+    ),
+    breaks: "liveness",
+    attempts: [seedsOf("ring-zero-network", 10)],
+  },
+  "witness-decides-a-tie": {
+    rule: "Of two hosts that are cut off from each other on a network, the one that does not hear the witness leaves.",
+    edits: edit("packages/contracts/src/messages/local.ts", " + Number(hasWitnessFirst)", ""),
+    breaks: "liveness",
+    attempts: [seedsOf("ring-zero-witness", 10)],
   },
   "back-for-all-is-no-reason": {
     rule: "A VM is ended for its storage only when another host has reached that for as long as hosts take to notice.",
     edits: [
       {
         file: "packages/core-vm/src/master/stranded.ts",
-        find: "lost[storage] ?? 0) + STORAGE_KNOWN_US",
-        replace: "lost[storage] ?? 0) + 0 * STORAGE_KNOWN_US",
+        find: "!waitsUntil(context, Math.max(masterState.sinceUs + STORAGE_KNOWN_US, ...endsUs))",
+        replace: "true",
       },
     ],
     breaks: "liveness",

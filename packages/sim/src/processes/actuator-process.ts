@@ -2,8 +2,8 @@ import {
   largerPartition,
   type ConfigMessage,
   type GrantMessage,
-  type Network,
   type NodeId,
+  type PeersMessage,
   type QuorumMessage,
 } from "@quorate/contracts";
 import {
@@ -15,7 +15,7 @@ import {
   failoverConfigOf,
   isTakenDown,
 } from "@quorate/core-failover";
-import type { Departure } from "@quorate/core-vm";
+import { type Departure, lacksRingZero, shouldWithdraw } from "@quorate/core-vm";
 import { LeaseGate } from "@quorate/host";
 import { ExtensionChecker } from "../checkers/extension-checker.ts";
 import { CLUSTER_IP, configOf } from "../world/config.ts";
@@ -183,16 +183,23 @@ export class ActuatorProcess extends LoopProcess {
    * Delivers membership's view of which hosts reach each other, outside the bus like `onQuorum`. Every VM has a NIC on
    * the device of the cluster address.
    */
-  onNetworks(networks: readonly Network[]): void {
+  onPeers(message: PeersMessage, withdraw: () => void): void {
     const { host } = this;
     if (host.vmKernel === null || !host.bus.isConnected("membership")) return;
-    const gone = networks.flatMap((network) =>
+    const config = configOf(host.disk.revision.text);
+    const gone = (message.networks ?? []).flatMap((network) =>
       largerPartition(network, host.id) === null ? [] : network.device,
     );
-    if (gone.join() === this.networksGone) return;
-    this.networksGone = gone.join();
+    const withoutRingZero = lacksRingZero(message, config);
+    if (withoutRingZero)
+      this.deliverToVms(({ loop }) => {
+        if (shouldWithdraw(loop.host, message, loop.cluster.reports)) withdraw();
+      });
+    const losses = withoutRingZero ? `${gone.join()} ring 0` : gone.join();
+    if (losses === this.networksGone) return;
+    this.networksGone = losses;
     const cutOff = Object.fromEntries(this.vmNames.map((vm) => [vm, gone]));
-    this.deliverToVms((actor) => actor.loop.toHost({ kind: "network", gone, cutOff }));
+    this.deliverToVms((actor) => actor.loop.toHost({ kind: "network", gone, cutOff, withoutRingZero }));
   }
 
   /** Delivers an input to the VM loop, if there is one. */

@@ -2,7 +2,7 @@ import {
   type VoterStateMessage,
   type ClusterConfig,
   type ConfigMessage,
-  type Network as SeenNetwork,
+  type PeersMessage,
   WITNESS_RING,
 } from "@quorate/contracts";
 import {
@@ -30,16 +30,16 @@ const PROBE_PREFIX = "fe80::";
 export class MembershipProcess extends LoopProcess {
   private readonly network: Network;
   /** Receives the reachability of each network directly, outside the simulated bus. */
-  private readonly onNetworks: (networks: readonly SeenNetwork[]) => void;
+  private readonly onPeers: (message: PeersMessage) => void;
   private loop: MembershipLoop | null = null;
   private config: ClusterConfig;
   private readonly counters = new Map<number, number>();
   private unwritten: number | null = null;
 
-  constructor(host: Host, network: Network, onNetworks: (networks: readonly SeenNetwork[]) => void) {
+  constructor(host: Host, network: Network, onPeers: (message: PeersMessage) => void) {
     super("membership", host);
     this.network = network;
-    this.onNetworks = onNetworks;
+    this.onPeers = onPeers;
     this.config = configOf(host.disk.revision.text);
   }
 
@@ -118,6 +118,10 @@ export class MembershipProcess extends LoopProcess {
     });
   }
 
+  withdraw(): void {
+    this.deliver(() => this.loop?.input({ kind: "withdraw" }));
+  }
+
   /** Sends the heartbeats that announce a clean stop. */
   goodbye(): void {
     for (let count = 0; count < GOODBYES; count += 1) this.deliver(() => this.loop?.leave());
@@ -133,7 +137,7 @@ export class MembershipProcess extends LoopProcess {
       case "publish-peers":
         return this.act("peers", () => {
           host.bus.publish(name, "peers", notice.message);
-          this.onNetworks(notice.message.networks ?? []);
+          this.onPeers(notice.message);
         });
       case "break-route":
         return this.act("break-route", () => host.world.routes.breakBetween(host.id, notice.node));

@@ -1,5 +1,5 @@
 import { type Network, type Peer, receivedCode } from "@quorate/contracts";
-import { readDefinition } from "@quorate/host";
+import { type Carrier, readDefinition } from "@quorate/host";
 import { describe, expect, it } from "vitest";
 import { Networks } from "../../src/vm/watchers/networks.ts";
 import { idleLoop, recordOf, reportOf } from "./support/idle-loop.ts";
@@ -18,7 +18,9 @@ const network = (sides: number[][]): Network => ({
   ...{ device: "vmbr0", addresses: [], ring: 0, sides, unknown: [] },
 });
 
-function networks(watched: string[][] = []) {
+const UNUSED = { withdraw: () => {}, logFailure: () => {}, carrier: { inspect: async () => "up" as const } };
+
+function networks(watched: string[][] = [], carrier: Carrier = UNUSED.carrier) {
   const vmLoop = idleLoop([recordOf("vm1")]);
   const xml = definitionOf("vm1", 1);
   const known = { digest: "", xml, parsed: readDefinition(xml, "vm1", []) };
@@ -27,6 +29,8 @@ function networks(watched: string[][] = []) {
   return {
     vmLoop,
     networks: new Networks({
+      ...UNUSED,
+      carrier,
       vmLoop,
       definitions: { peek: () => known },
       config: () => config,
@@ -59,6 +63,7 @@ describe("a host's networks", () => {
       config: () => configFor([2, 4, 8]),
       bridgeOf: (_network, node) => ([4, 8].includes(node) ? theirs : "vmbr0"),
       watch: () => {},
+      ...UNUSED,
     }).onPeers(peersWith([network([[4, 8], [2]])]));
     expect(vmLoop.host.network.cutOff).toEqual(cutOff);
   });
@@ -72,6 +77,7 @@ describe("a host's networks", () => {
       config: () => configFor([2, 4, 6, 8]),
       bridgeOf: (_network, node) => bridges[node],
       watch: () => {},
+      ...UNUSED,
     }).lossFor(
       nics.map((nic) => ({ ...nic, network: "lan" })),
       4,
@@ -93,6 +99,16 @@ describe("a host's networks", () => {
     vmLoop.toMaster({ kind: "report", report });
     seen.onPeers(peersWith([network([[2, 4]])]));
     expect(watched[1]).toEqual(["vmbr0", "vmbr3"]);
+  });
+
+  it("count as lost without a carrier, but only while the host lacks ring 0", async () => {
+    const { vmLoop, networks: seen } = networks([], { inspect: async () => "down" });
+    const link = (ring: number, works: boolean) => ({ ring, hears: works, heard: works, lossPercent: 0 });
+    seen.onPeers(peersWith([], [link(0, true), link(1, true)]));
+    seen.onPeers(peersWith([], [link(0, false), link(1, true)]));
+    await expect.poll(() => vmLoop.host.network.cutOff).toEqual({ vm1: ["vmbr0"] });
+    seen.onPeers(peersWith([], [link(0, true), link(1, true)]));
+    expect(vmLoop.host.network).toEqual({ gone: [], cutOff: {}, used: ["vmbr0"] });
   });
 
   it("carry a live migration over the lowest ring that works in both directions", () => {

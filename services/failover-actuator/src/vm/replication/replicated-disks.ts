@@ -83,6 +83,7 @@ export class ReplicatedDisks {
       vmOf: (replication) => this.vmOf(replication),
       isSwitching: (replication) => this.#switches.running(replication) !== null,
       isAborted: (vmNumber) => this.#aborted.has(vmNumber),
+      networksGoneAt: (peer) => vmLoop.cluster.reports[peer]?.networkGone ?? [],
     };
     this.copies = new LocalCopies({
       node,

@@ -7,7 +7,8 @@ import {
   type NodeId,
   type PeersMessage,
 } from "@quorate/contracts";
-import type { VmsLoop } from "@quorate/core-vm";
+import { lacksRingZero, shouldWithdraw, type VmsLoop } from "@quorate/core-vm";
+import type { Carrier } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 
 export interface NetworksOptions {
@@ -18,13 +19,21 @@ export interface NetworksOptions {
   bridgeOf?(network: string, node: NodeId): string | undefined;
   /** Has the membership service measure reachability between the hosts on exactly these additional bridges. */
   watch(devices: readonly string[]): void;
+  /** Has the membership service ignore all rings but ring 0. */
+  withdraw(): void;
+  readonly carrier: Carrier;
+  logFailure(error: unknown): void;
 }
 
 /** Tracks which networks this host has lost and which VMs that affects, and chooses the ring for live migrations. */
 export class Networks {
   readonly #options: NetworksOptions;
   /** The input that was last sent to the host's core, as JSON. */
-  #lastSent = "[[],{},null,[]]";
+  #lastSent = "[[],{},null,[],false]";
+  #peers: PeersMessage | null = null;
+  /** The bridges of VMs that have no carrier. They are looked for only while this host lacks ring 0. */
+  #unplugged: readonly string[] = [];
+  #isInspecting = false;
   /** For each host, the lowest ring that works in both directions. */
   readonly #rings = new Map<NodeId, number>();
 
@@ -32,33 +41,77 @@ export class Networks {
     this.#options = options;
   }
 
-  /** Handles a `peers` message. These arrive every token, so the host's core is notified only of changes. */
-  onPeers({ peers, networks }: PeersMessage): void {
+  /** Handles a `peers` message. These arrive every token. */
+  onPeers(message: PeersMessage): void {
+    const { vmLoop, config, withdraw } = this.#options;
+    const { peers, networks } = message;
     for (const { node, links } of peers) {
       const ring = links.find(({ hears, heard }) => hears && heard)?.ring;
       if (ring !== undefined) this.#rings.set(node, ring);
     }
-    const { vmLoop } = this.#options;
-    const lost = (networks ?? []).filter((each) => largerPartition(each, vmLoop.host.config.node) !== null);
-    const gone = lost.map(({ device }) => device);
-    const { cutOff, cutOffAs, used } = this.#bridges(lost);
+    this.#peers = message;
+    if (lacksRingZero(message, config())) void this.#inspectCarriers();
+    else this.#unplugged = [];
+    this.#tellHost(message);
     // The membership service of an earlier version does not report networks.
-    if (networks !== undefined) this.#watch(networks, used);
-    const serialised = JSON.stringify([gone, cutOff, cutOffAs, used]);
+    if (networks !== undefined) this.#watch(networks);
+    if (shouldWithdraw(vmLoop.host, message, vmLoop.cluster.reports)) withdraw();
+  }
+
+  /** The host's core is notified only of changes. */
+  #tellHost(message: PeersMessage): void {
+    const { vmLoop, config } = this.#options;
+    const withoutRingZero = lacksRingZero(message, config());
+    const lost = (message.networks ?? []).filter(
+      (each) => largerPartition(each, vmLoop.host.config.node) !== null,
+    );
+    const unplugged = withoutRingZero ? this.#unplugged : [];
+    const gone = [...new Set([...lost.map(({ device }) => device), ...unplugged])];
+    const { cutOff, cutOffAs, used } = this.#bridges(lost, unplugged);
+    const serialised = JSON.stringify([gone, cutOff, cutOffAs, used, withoutRingZero]);
     if (serialised === this.#lastSent) return;
     this.#lastSent = serialised;
-    vmLoop.toHost({ kind: "network", gone, cutOff, cutOffAs, used });
+    vmLoop.toHost({ kind: "network", gone, cutOff, cutOffAs, used, withoutRingZero });
+  }
+
+  /** The carrier also shows the loss of a bridge that is not watched, and which of two hosts is at fault. */
+  async #inspectCarriers(): Promise<void> {
+    if (this.#isInspecting) return;
+    this.#isInspecting = true;
+    try {
+      const unplugged: string[] = [];
+      for (const device of this.#bridgesOfAllHosts())
+        if ((await this.#options.carrier.inspect(device)) === "down") unplugged.push(device);
+      this.#unplugged = unplugged;
+      if (this.#peers !== null) this.#tellHost(this.#peers);
+    } catch (error) {
+      this.#options.logFailure(error);
+    } finally {
+      this.#isInspecting = false;
+    }
+  }
+
+  /** Ends the notifications of the host's core. */
+  close(): void {
+    this.#peers = null;
+  }
+
+  #bridgesOfAllHosts(): string[] {
+    const { host, cluster } = this.#options.vmLoop;
+    const reported = Object.values(cluster.reports).flatMap(({ bridges = [] }) => bridges);
+    return [...new Set([...host.network.used, ...reported])].sort();
   }
 
   /**
    * Watches the bridges of all hosts' VMs, because a probe is answered only where the other hosts listen too. The
    * request is repeated until the membership service complies, since that process may have restarted.
    */
-  #watch(networks: NonNullable<PeersMessage["networks"]>, used: readonly string[]): void {
-    const reports = Object.values(this.#options.vmLoop.cluster.reports);
-    const all = new Set([...used, ...reports.flatMap(({ bridges = [] }) => bridges)]);
-    for (const { device, addresses } of networks) if (addresses.length > 0) all.delete(device);
-    const wanted = [...all].sort().slice(0, BRIDGES_MAX);
+  #watch(networks: readonly Network[]): void {
+    const hasAddress = (bridge: string) =>
+      networks.some(({ device, addresses }) => device === bridge && addresses.length > 0);
+    const wanted = this.#bridgesOfAllHosts()
+      .filter((bridge) => !hasAddress(bridge))
+      .slice(0, BRIDGES_MAX);
     const watched = networks.filter(({ addresses }) => addresses.length === 0).map(({ device }) => device);
     if (wanted.join() !== watched.join()) this.#options.watch(wanted);
   }
@@ -77,7 +130,12 @@ export class Networks {
    * - `cutOff`: the bridges on which it counts as unreachable.
    * - `cutOffAs`: the equivalent bridges on hosts that map its libvirt networks differently.
    */
-  lossFor(nics: readonly NicLink[], node: NodeId, lost: readonly Network[]) {
+  lossFor(
+    nics: readonly NicLink[],
+    node: NodeId,
+    lost: readonly Network[],
+    unplugged: readonly string[] = [],
+  ) {
     const bridgeAt = ({ source, network }: NicLink, at: NodeId) =>
       network === undefined ? source : this.#options.bridgeOf?.(network, at);
     const bridgesAt = (these: typeof nics, at: NodeId) => [
@@ -85,6 +143,7 @@ export class Networks {
     ];
     const bridged = nics.filter(({ kind }) => kind === "bridge");
     const unreached = bridged.filter((nic) => {
+      if (unplugged.some((device) => device === bridgeAt(nic, node))) return true;
       const seen = lost.find(({ device }) => device === bridgeAt(nic, node));
       return seen !== undefined && (nic.network === undefined || this.#isLostFor(nic.network, node, seen));
     });
@@ -97,7 +156,7 @@ export class Networks {
     return { used: bridgesAt(bridged, node), cutOff, cutOffAs };
   }
 
-  #bridges(lost: readonly Network[]) {
+  #bridges(lost: readonly Network[], unplugged: readonly string[]) {
     const { vmLoop, definitions } = this.#options;
     const cutOff: Record<string, string[]> = {};
     let cutOffAs: Record<string, Record<string, string[]>> | undefined;
@@ -109,6 +168,7 @@ export class Networks {
         [...nics, ...(record.started?.addedNics ?? [])],
         vmLoop.host.config.node,
         lost,
+        unplugged,
       );
       for (const bridge of loss.used) used.add(bridge);
       if (loss.cutOff.length > 0) cutOff[vm] = loss.cutOff;

@@ -49,6 +49,7 @@ export function subscribeComponents(
         lastHeardUs === null ? [] : [{ node: peer, atUs: lastHeardUs }],
       );
       networks.onPeers(message);
+      replicated.copies.follow();
       vmLoop.onSeen(heard.map((each) => each.node));
       vmLoop.onHeard(heard);
     }),

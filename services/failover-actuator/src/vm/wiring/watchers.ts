@@ -21,7 +21,7 @@ export interface Watchers {
 }
 
 export function createWatchers(
-  options: Pick<VmSubsystemOptions, "context" | "bus" | "publishEvent">,
+  options: Pick<VmSubsystemOptions, "context" | "bus" | "drivers" | "publishEvent">,
   { config, logReason, logFailure }: Basics,
   host: Pick<HostParts, "hypervisor" | "gate" | "ruleset" | "definitions" | "storage" | "storageProbe">,
   vmLoop: VmsLoop,
@@ -37,6 +37,9 @@ export function createWatchers(
     bridgeOf: (network, node) => offers.bridgeOf(network, node),
     watch: (devices) =>
       options.bus.publishLocal("bridges", { stampUs: monotonicUs(), devices: [...devices] }),
+    withdraw: () => options.bus.publishLocal("withdraw", { stampUs: monotonicUs() }),
+    carrier: options.drivers.carrier,
+    logFailure: (error) => logFailure(error, "the carrier of the VMs' bridges is not known"),
   });
   const upkeep = new InstanceUpkeep({
     hypervisor,
@@ -97,7 +100,8 @@ export function startWatchers({ storages, upkeep, portals }: Watchers): void {
 }
 
 /** Stops the watchers that need not be waited for. */
-export function stopWatchers({ served, portals }: Watchers): void {
+export function stopWatchers({ networks, served, portals }: Watchers): void {
+  networks.close();
   served.close();
   portals.close();
 }

@@ -220,6 +220,7 @@ export class VmHost {
     await until("the bus is there", () => this.bus.connected);
     const drivers = {
       hypervisor: () => createFakeHypervisor(this.libvirt),
+      carrier: { inspect: async () => "up" as const },
       diskHolds: (runDir: string) => new DiskHolds({ nowUs: monotonicUs }, runDir),
       persistentDomains: () => new PersistentDomains({ nowUs: monotonicUs }, "test:///default"),
       gate: () => createFakeVmGate({ nowUs: monotonicUs }, { kernel: this.kernel }),
