@@ -139,6 +139,8 @@ export function createFakeVmGate(context: HostContext, options: FakeVmGateOption
     async destroy(...target: Parameters<FakeVmKernel["destroyConnections"]>): Promise<void> {
       kernel.destroyConnections(...target);
     },
+    // The fake kernel has no attempts that wait.
+    endAttempts: () => Promise.resolve(),
     async unmanagedUsers(...target: Parameters<FakeVmKernel["unmanagedUsers"]>): Promise<readonly number[]> {
       return kernel.unmanagedUsers(...target);
     },

@@ -112,6 +112,11 @@ export class LeaseVmGate implements VmGate {
     await this.#assertClosed(vm);
   }
 
+  async endAttempts(vm: string): Promise<void> {
+    const gated = this.#gated;
+    await this.#sockets.endAttempts(vmUser(vmNamed(gated.gatedVms, vm).number), gated);
+  }
+
   async served(storage: readonly StorageEndpoint[]): Promise<readonly string[]> {
     const users = await this.#sockets.served(storage);
     return this.#gated.gatedVms.filter(({ number }) => users.includes(vmUser(number))).map(({ vm }) => vm);

@@ -34,6 +34,7 @@ import {
   expectedVmTable,
   type VmTable,
   renderGroupAddition,
+  renderHoldAddition,
   renderVmRemoval,
   renderVmTables,
   renderStorageChange,
@@ -169,6 +170,8 @@ export class NftVmFilter implements VmFilter {
       lines.push(renderNetworkAddition());
     if (found < TableVersion.leases && version >= TableVersion.leases) lines.push(renderLeaseAddition());
     if (found === TableVersion.leases) lines.push(renderOrphanChange());
+    if (found < TableVersion.bareAcks && Math.max(found, version) >= TableVersion.leases)
+      lines.push(renderHoldAddition());
     lines.push(
       ...renderNetworkChange(networksIn(inet), networks),
       ...renderLeaseChange(leasedIn(inet), leased),

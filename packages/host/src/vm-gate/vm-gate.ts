@@ -110,10 +110,15 @@ export interface VmGate {
   stats(): GateStats;
   /**
    * Destroys the VM's current connections with their queued bytes, and every orphaned socket to gated storage. A
-   * surviving process may try to reconnect, and is refused. Throws GATE_OPEN if the VM's storage gate is open, because
+   * surviving process may try to reconnect, and gets no answer. Throws GATE_OPEN if the VM's storage gate is open, because
    * new connections would appear, and TOOL_FAILED if a connection remains.
    */
   resetStorage(vm: string, options?: ResetOptions): Promise<void>;
+  /**
+   * Ends the attempts to reconnect that the VM has begun behind its closed gate, which the kernel would repeat only
+   * after up to a minute. QEMU then begins a new one. Throws TOOL_FAILED.
+   */
+  endAttempts(vm: string): Promise<void>;
   /**
    * Returns the VMs that are connected to this storage and have no unacknowledged bytes. The storage is serving them,
    * even if it refuses new connections. Throws TOOL_FAILED.

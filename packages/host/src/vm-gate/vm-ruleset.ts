@@ -51,6 +51,12 @@ const BRIDGE_HOOKS = [
 export const TableVersion = { basic: 0, networks: 1, leases: 2, bareAcks: 3 } as const;
 export type TableVersion = (typeof TableVersion)[keyof typeof TableVersion];
 
+/**
+ * QEMU doubles its delay after each refused connection, up to 16 s. So the attempt of a VM whose gate is closed gets no
+ * answer instead, and is ended when the gate opens.
+ */
+const HOLD_ATTEMPTS = `tcp flags syn / fin,syn,rst,ack meta skuid ${VM_USER_FIRST}-${VM_USER_LAST} meta skuid != @user drop`;
+
 const BODIES: Readonly<Record<VmTable, (version: TableVersion, hasGroups: boolean) => readonly string[]>> = {
   bridge: (_version, hasGroups) => [
     // One permit serves both tables, since a transaction spans them.
@@ -77,6 +83,7 @@ const BODIES: Readonly<Record<VmTable, (version: TableVersion, hasGroups: boolea
       ...(version >= TableVersion.leases ? LEASE_OUTPUT : []),
     ]),
     "chain storage {",
+    ...(version >= TableVersion.bareAcks ? [HOLD_ATTEMPTS] : []),
     "meta skuid @user accept",
     "tcp flags rst / fin,syn,rst accept",
     `meta skuid ${STORAGE_PROBE_USER} tcp flags syn / fin,syn,rst,ack accept`,
@@ -123,6 +130,10 @@ export function renderVmTables(
 export function renderGroupAddition(): string {
   const chains = BRIDGE_HOOKS.flatMap(({ hook, side }) => [`chain ${hook} {`, groupRule(side), "}"]);
   return ["table bridge quorate_machines {", ...GROUP_SET_LINES, ...chains, "}"].join("\n");
+}
+
+export function renderHoldAddition(): string {
+  return `insert rule inet quorate_machines storage ${HOLD_ATTEMPTS}`;
 }
 
 export function renderVmRemoval(): string {

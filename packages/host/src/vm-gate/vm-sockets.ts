@@ -24,6 +24,8 @@ export interface VmSockets {
    * queued bytes) to the gated storage. Resolves once a listing confirms that they are gone. Throws TOOL_FAILED.
    */
   destroy(user: number, gated: GatedStorage, options?: ResetOptions): Promise<void>;
+  /** Makes the user's unanswered attempts to connect to the gated storage fail. Throws TOOL_FAILED. */
+  endAttempts(user: number, gated: GatedStorage): Promise<void>;
   /**
    * Returns the users of VMs that were started outside Quorate and are connected to the gated storage. Throws
    * TOOL_FAILED.
@@ -80,6 +82,14 @@ export class RealVmSockets implements VmSockets {
     }
   }
 
+  async endAttempts(user: number, { storage }: GatedStorage): Promise<void> {
+    const endpoints = endpointKeys(storage);
+    const attempts = (await this.#listForReset()).filter(
+      (each) => each.user === user && each.state === "SYN-SENT" && endpoints.has(each.peer),
+    );
+    if (attempts.length > 0) await this.#kill(attempts, "syn-sent");
+  }
+
   async unmanagedUsers({ storage, networks }: GatedStorage): Promise<readonly number[]> {
     if (storage.length + networks.length === 0) return [];
     const here = listUnmanagedVms(this.#processesDirectory);
@@ -125,12 +135,12 @@ export class RealVmSockets implements VmSockets {
       .map(parseConnection);
   }
 
-  async #kill(connections: readonly Connection[]): Promise<void> {
+  async #kill(connections: readonly Connection[], state = "connected"): Promise<void> {
     const filter = connections.flatMap(({ localText, peerText }, index) => [
       ...(index === 0 ? [] : ["or"]),
       ...["(", "src", localText, "and", "dst", peerText, ")"],
     ]);
-    await this.#ss(["-HtnK", "state", "connected", ...filter]);
+    await this.#ss(["-HtnK", "state", state, ...filter]);
   }
 
   #ss(fields: readonly string[]): Promise<string> {

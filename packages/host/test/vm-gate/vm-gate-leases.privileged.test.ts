@@ -127,6 +127,25 @@ describe("the gate on this kernel", () => {
     return join(directory, "file");
   };
 
+  test.each(STORAGE)(
+    "leaves a VM's attempt to reach $address unanswered until it is ended",
+    async (server) => {
+      await world.server();
+      await gate.load([LEASED, BETA], STORAGE);
+      const script = `net.connect(${server.port}, "${server.address}").on("error", (error) => console.log(error.code))`;
+      const attempt = (user: number) => world.startProcess([...world.asUser(user), ...node(script)]);
+      const waiting = () => world.cable.inHost("ss", "-Htne", "state", "syn-sent").match(/uid:\d+/g) ?? [];
+      const [alpha] = [attempt(ALPHA_USER), attempt(BETA_USER)];
+      expect(await attempt(OTHER).waitForLine("")).toBe("ECONNREFUSED");
+      await vi.waitUntil(() => waiting().length === 2, WAIT);
+      await gate.resetStorage("alpha");
+      expect(waiting()).toHaveLength(2);
+      await gate.endAttempts("alpha");
+      expect(await alpha.waitForLine("")).toBe("ECONNABORTED");
+      expect(waiting()).toEqual([`uid:${BETA_USER}`]);
+    },
+  );
+
   test("reads neither the recorded connections nor the rules of other tables", async () => {
     const nft = (command: string) => world.cable.inHost("nft", command);
     nft("add element inet quorate_machines flow4 { 10.77.0.1 . 1 }");

@@ -12,7 +12,7 @@ import {
 } from "@quorate/contracts";
 import { coalesced } from "@quorate/contracts/jobs";
 import { samePlacement, type VmOutcome, type VmsLoop, type VmStep, type Inventory } from "@quorate/core-vm";
-import { type DefinedVm, type HostStorage, kindOf } from "@quorate/host";
+import { type DefinedVm, type HostStorage, kindOf, type VmGate } from "@quorate/host";
 import type { GateRuleset } from "../gates/ruleset.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 import { Confinements } from "./confinements.ts";
@@ -21,6 +21,7 @@ export interface VmStorageOptions {
   readonly host: HostStorage;
   readonly definitions: Pick<Definitions, "peek" | "find" | "storageConfig">;
   readonly ruleset: Pick<GateRuleset, "numberOf">;
+  readonly gate: Pick<VmGate, "endAttempts">;
   loop(): Pick<VmsLoop, "host" | "cluster">;
   otherNodes(): readonly NodeId[];
   kindsInUse(): readonly FeatureInUse[];
@@ -202,7 +203,11 @@ export class VmStorage {
 
   /** Follows a renewal that opened the storage gates of these VMs. It does not wait, because the next renewal must not. */
   opened(vms: readonly VmId[]): void {
-    for (const vm of vms) if (this.#disconnected.delete(vm)) void this.#reconnect(vm);
+    const { gate, logFailure } = this.#options;
+    for (const vm of vms.filter((each) => this.#disconnected.delete(each))) {
+      gate.endAttempts(vm).catch((error: unknown) => logFailure(error, `${vm} may wait for its storage`));
+      void this.#reconnect(vm);
+    }
   }
 
   async isStalled(vm: VmId): Promise<boolean> {

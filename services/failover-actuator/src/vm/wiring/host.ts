@@ -68,6 +68,7 @@ export function createHostParts(
     host: new HostStorage(storageDrivers),
     definitions,
     ruleset,
+    gate,
     otherNodes,
     logFailure,
     loop: () => later().vmLoop,
