@@ -22,7 +22,7 @@ const STALL_VALUE = "stalled_ms";
 /** A stall excuses none of these. They are counted in every sample, and a sample that has one is never set aside. */
 export const ALWAYS_COUNTED: readonly string[] = [
   ...["dual_ms", "stale_answers", "unconverged"],
-  ...["replay_differences", "crashes", "double_starts", "lost_writes"],
+  ...["replay_differences", "crashes", "double_starts", "lost_writes", "late_writes"],
 ];
 
 /** Returns the observer's own lateness and, if known, the computer's longest stall. */

@@ -6,6 +6,7 @@ import { PortWatch } from "../watch/port-watch.ts";
 import { max, p99, type Series } from "./series-types.ts";
 import { latenessOf } from "./stalled-samples.ts";
 import type { VmBench } from "./vm-bench.ts";
+import { EDGE_RELOCATE_AFTER_MS, takeLeaseEdge } from "./lease-edge.ts";
 import { takeManyPaused } from "./many-vms.ts";
 import { takeRecovery } from "./recovery.ts";
 import { takeReplication } from "./replication.ts";
@@ -138,6 +139,14 @@ export const VM_SERIES: readonly Series<VmBench>[] = [
       ...NO_SAFETY_VIOLATIONS,
     ],
     take: takeQuorumLoss,
+  },
+  {
+    name: "vm-lease-edge",
+    title: "host cut off until about the end of its lease grace",
+    topology: { ...TOPOLOGY, guests: 1, relocateAfterMs: EDGE_RELOCATE_AFTER_MS },
+    n: 100,
+    shown: [max("paused"), max("restarts"), max("late_writes", 0), ...NO_SAFETY_VIOLATIONS],
+    take: takeLeaseEdge,
   },
   {
     name: "vm-quorum-loss-20",
