@@ -311,9 +311,13 @@ function problems(state: QuorumState, nowUs: number): ReceivedReason[] {
   }
   const master = durable.follows === null ? undefined : state.peers.get(durable.follows)?.ballot;
   if (master?.master === true && hasNewerRevision(state, master)) {
+    const { version } = master.stored;
     add({
       code: "CONFIG_OLD",
-      message: `The master has version ${master.stored.version} of the configuration, this node still has version ${durable.stored.version}.`,
+      message:
+        version === durable.stored.version
+          ? `This node has not stored version ${version} of the configuration for the new master's term yet.`
+          : `The master has version ${version} of the configuration, this node still has version ${durable.stored.version}.`,
       facts: { master: master.node, version: durable.stored.version },
     });
   }
