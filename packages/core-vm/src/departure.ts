@@ -2,7 +2,8 @@ import type { ClusterConfig, InstanceReport, NodeId, VmId } from "@quorate/contr
 import { STOP_RETRY_US } from "./master/states/migrating.ts";
 import { isLeftBehind, isStillHere, staysBehind } from "./agent/host-stop.ts";
 import { instanceKey } from "./agent/operations.ts";
-import type { VmFacts, VmHostState } from "./agent/state.ts";
+import type { VmFacts } from "./agent/facts.ts";
+import type { VmHostState } from "./agent/state.ts";
 import type { RelocatorState } from "./master/state.ts";
 import { isLeaving } from "./master/queries.ts";
 import { samePlacement } from "./placement.ts";

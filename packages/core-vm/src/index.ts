@@ -1,7 +1,8 @@
 export type { RunningVm } from "./agent/live-changes.ts";
 export { refusalsToUnprotect } from "./agent/protection.ts";
 export type { GateOpening, InstanceEnd, SeenInstance, VmOutcome, VmStep } from "./agent/operations.ts";
-export { createVmHostState, runsUnprotected, type VmHostState } from "./agent/state.ts";
+export { runsUnprotected } from "./agent/facts.ts";
+export { createVmHostState, type VmHostState } from "./agent/state.ts";
 export { domainStateOf, identityOf } from "./agent/unmanaged.ts";
 export { stepVmHost, type VmHostInput } from "./agent/step.ts";
 export {

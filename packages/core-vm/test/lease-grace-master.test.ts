@@ -53,6 +53,14 @@ describe("the lease grace", () => {
     expect(graceFor(seconds * SECOND_US, { tokenUs: TOKEN_US, storageSettleUs: SETTLE_US })).toBe(graceUs);
   });
 
+  it("is explained once if a host keeps it off", () => {
+    const master = cluster(undefined, { relocateAfterUs: 10 * SECOND_US });
+    report(master, 3, { features: ["cluster-records"] });
+    master.advance(ALL, 70 * SECOND_US);
+    const reasons = master.recorded.filter(({ code }) => code === "VM_NO_LEASE_GRACE");
+    expect(reasons).toMatchObject([{ facts: { nodes: "3" } }]);
+  });
+
   it("does not delay the start that relocate_after allows", () => {
     const granted = { ...table(0), defaultUs: 8_509_803 };
     const master = cluster({ epoch: 1, granted }, { relocateAfterUs: 10 * SECOND_US });

@@ -40,6 +40,11 @@ export const VM_DECISIONS = {
     rule: "On a host without a quorum a VM runs on until shortly before its relocate_after ends, because no other host may start it before.",
     otherwise: "With relocate_after 0, the VM would have been cut off and paused at once.",
   },
+  VM_NO_LEASE_GRACE: {
+    weight: "notable",
+    rule: "VMs outlast their host's lease only if every listed host has reported a version that waits for them, because any host may become master.",
+    otherwise: "Once that host runs this version or is removed, they run on for most of `relocate_after`.",
+  },
   VM_LEASE_LAPSED: {
     weight: "important",
     rule: "On a host without a quorum no protected VM keeps running for long: before another host may start it, the kernel cuts off its network and storage, and the VM is paused.",

@@ -9,15 +9,8 @@ import { noteBoot, takeProbe } from "./guest-health.ts";
 import { cancellationOf } from "./migration.ts";
 import { applyInstancesSeen, setGone, setInstance } from "./observe.ts";
 import type { VmOperation, VmOutcome } from "./operations.ts";
-import {
-  ENDLESS_US,
-  factsFor,
-  isGateClosed,
-  isHold,
-  setSuspended,
-  type VmContext,
-  type VmFacts,
-} from "./state.ts";
+import { isGateClosed, isHold, setSuspended, type VmFacts } from "./facts.ts";
+import { ENDLESS_US, factsFor, type VmContext } from "./state.ts";
 import { JOIN_KEY, refuseArrival, takeFenced, takeJoined } from "./storage-fence.ts";
 import { forgetWatchdogFailures } from "./watchdog.ts";
 

@@ -2,7 +2,8 @@
 import type { VmId, VmOrder } from "@quorate/contracts";
 import { orderStep, waitsUntil } from "@quorate/core-step";
 import { hasStep } from "./blocked.ts";
-import type { VmContext, VmFacts } from "./state.ts";
+import type { VmFacts } from "./facts.ts";
+import type { VmContext } from "./state.ts";
 
 const CHECK_EVERY_US = 3_000_000;
 

@@ -5,7 +5,8 @@
 import type { Reason } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
 import { instanceKey, type VmStep } from "./operations.ts";
-import { factsFor, type VmContext, type VmFacts, type VmHostState } from "./state.ts";
+import type { VmFacts } from "./facts.ts";
+import { factsFor, type VmContext, type VmHostState } from "./state.ts";
 import { orderInterruption } from "./interrupt.ts";
 
 /** A start and a shutdown are left to their timeouts: one may be installing firmware files, the other may still succeed. */

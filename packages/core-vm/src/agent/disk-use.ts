@@ -1,6 +1,7 @@
 import type { DiskUse } from "../replication/state.ts";
 import { samePlacement } from "../placement.ts";
-import { leaseVerdict, type VmFacts, type VmHostState } from "./state.ts";
+import type { VmFacts } from "./facts.ts";
+import { leaseVerdict, type VmHostState } from "./state.ts";
 
 /** What a VM's instance on this host does with its replicated disks, provided that it was started with them. */
 export function diskUseOf(

@@ -4,7 +4,8 @@ import { count } from "@quorate/core-step";
 import { renews } from "./gates.ts";
 import { graceOf, graceSettledAtUs } from "./lease-grace.ts";
 import type { Outcome, VmOperation } from "./operations.ts";
-import { ENDLESS_US, factsFor, isUnprotected, leaseVerdict, type VmContext, type VmFacts } from "./state.ts";
+import { isUnprotected, type VmFacts } from "./facts.ts";
+import { ENDLESS_US, factsFor, leaseVerdict, type VmContext } from "./state.ts";
 
 /** QEMU's NBD client doubles the time between its attempts to reconnect, up to 16 s, and fails requests meanwhile. */
 const RECONNECT_US = 20_000_000;

@@ -1,19 +1,8 @@
 import type { VmId, VmOrder } from "@quorate/contracts";
 import { renewalOf, clearFailure, count, orderStep, failureOf, waitsUntil, wakeAt } from "@quorate/core-step";
 import type { GateOpening, VmOperation } from "./operations.ts";
-import {
-  ENDLESS_US,
-  factsFor,
-  isGateClosed,
-  isToBegin,
-  isUnprotected,
-  leaseEndUs,
-  leaseVerdict,
-  needsReset,
-  type VmContext,
-  type VmFacts,
-  type VmHostState,
-} from "./state.ts";
+import { isGateClosed, isToBegin, isUnprotected, needsReset, type VmFacts } from "./facts.ts";
+import { ENDLESS_US, factsFor, leaseEndUs, leaseVerdict, type VmContext, type VmHostState } from "./state.ts";
 import { wantsEndless } from "./protection.ts";
 import { forgetJoins } from "./storage-fence.ts";
 import { samePlacement } from "../placement.ts";

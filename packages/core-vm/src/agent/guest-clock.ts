@@ -2,7 +2,8 @@
 import { orderStep, waitsUntil } from "@quorate/core-step";
 import { hasStep } from "./blocked.ts";
 import type { VmOperation } from "./operations.ts";
-import type { VmContext, VmFacts } from "./state.ts";
+import type { VmFacts } from "./facts.ts";
+import type { VmContext } from "./state.ts";
 
 /** The agent may be given only whole seconds, so shorter pauses add up first. */
 const SHORTEST_LAG_US = 1_000_000;

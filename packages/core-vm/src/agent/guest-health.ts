@@ -15,7 +15,8 @@ import { samePlacement } from "../placement.ts";
 import { hasStep } from "./blocked.ts";
 import type { GuestEvent, HealthFacts, ProbeResult } from "./guest-facts.ts";
 import type { VmOperation } from "./operations.ts";
-import type { VmContext, VmFacts, VmHostConfig } from "./state.ts";
+import type { VmFacts } from "./facts.ts";
+import type { VmContext, VmHostConfig } from "./state.ts";
 import { activeVms } from "./idle.ts";
 
 /** A booting guest is probed often, because other VMs may be waiting for it. */

@@ -1,15 +1,6 @@
 import type { VmOrder } from "@quorate/contracts";
-import {
-  isHold,
-  isUnprotected,
-  leaseEndUs,
-  leaseVerdict,
-  INSPECT_KEY,
-  runsUnprotected,
-  type VmFacts,
-  type VmHostState,
-  type VmContext,
-} from "./state.ts";
+import { isHold, isUnprotected, runsUnprotected, type VmFacts } from "./facts.ts";
+import { leaseEndUs, leaseVerdict, INSPECT_KEY, type VmHostState, type VmContext } from "./state.ts";
 import { killKey } from "./blocked.ts";
 import { instanceKey } from "./operations.ts";
 import { reliesOnWatchdog } from "../placement.ts";

@@ -3,7 +3,8 @@
  * stopped ones. Any other input, such as the periodic inspection, takes all VMs up again.
  */
 import { isSameJson } from "@quorate/contracts";
-import type { VmFacts, VmHostState } from "./state.ts";
+import type { VmFacts } from "./facts.ts";
+import type { VmHostState } from "./state.ts";
 
 /** The VMs that are not known to be idle, sorted by name. All that have an instance, an order or an open gate are among them. */
 export function activeVms({ active, vms }: Readonly<VmHostState>): VmFacts[] {

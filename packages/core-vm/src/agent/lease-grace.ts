@@ -3,7 +3,8 @@ import { CLOCK_RATE_ERROR, type HostGrace, type VmId } from "@quorate/contracts"
 import { waitsUntil } from "@quorate/core-step";
 import { graceIn } from "../lease-grace.ts";
 import { activeVms } from "./idle.ts";
-import { ENDLESS_US, leaseEndUs, type VmContext, type VmFacts, type VmHostState } from "./state.ts";
+import type { VmFacts } from "./facts.ts";
+import { ENDLESS_US, leaseEndUs, type VmContext, type VmHostState } from "./state.ts";
 import type { GateOpening } from "./operations.ts";
 
 /** The VM's grace on this host's clock, which may be slow. */

@@ -10,7 +10,8 @@ import {
   type VmOrder,
 } from "@quorate/contracts";
 import type { VmOperation } from "./operations.ts";
-import type { VmContext, VmFacts, VmHostState } from "./state.ts";
+import type { VmFacts } from "./facts.ts";
+import type { VmContext, VmHostState } from "./state.ts";
 import { addSample, beginHistory, type ProgressHistory, stallOf } from "./migration-progress.ts";
 import { samePlacement } from "../placement.ts";
 import { type StepError, orderStep, waitsUntil } from "@quorate/core-step";

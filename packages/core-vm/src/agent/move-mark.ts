@@ -2,7 +2,8 @@
 import type { VmOrder, VmRecord } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
-import type { VmContext, VmFacts } from "./state.ts";
+import type { VmFacts } from "./facts.ts";
+import type { VmContext } from "./state.ts";
 
 const MARK_AGES_US = 86_400_000_000;
 

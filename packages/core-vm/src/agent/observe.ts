@@ -9,7 +9,8 @@ import {
   type Outcome,
   type VmOperation,
 } from "./operations.ts";
-import { factsFor, RELAPSE_RESET_US, setSuspended, type VmContext, type VmFacts } from "./state.ts";
+import { setSuspended, type VmFacts } from "./facts.ts";
+import { factsFor, RELAPSE_RESET_US, type VmContext } from "./state.ts";
 import { UNKNOWN_LAG_US } from "./guest-clock.ts";
 import { endEarlierArrivals } from "./arrivals.ts";
 import { staysOff } from "./stay-off.ts";

@@ -1,13 +1,6 @@
 import { compareRecords, type Issuer, type VmAssignment, type VmId, type VmRecord } from "@quorate/contracts";
-import {
-  ENDLESS_US,
-  isHold,
-  isUnprotected,
-  leaseVerdict,
-  type VmFacts,
-  type VmHostState,
-  type VmContext,
-} from "./state.ts";
+import { isHold, isUnprotected, type VmFacts } from "./facts.ts";
+import { ENDLESS_US, leaseVerdict, type VmHostState, type VmContext } from "./state.ts";
 import { reliesOnWatchdog, runsHandedBack, samePlacement } from "../placement.ts";
 import { waitsUntil, wakeAt } from "@quorate/core-step";
 

@@ -6,17 +6,8 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import { instanceKey } from "./operations.ts";
-import {
-  isGateClosed,
-  isToBegin,
-  isUnprotected,
-  INSPECT_KEY,
-  RELAPSE_RESET_US,
-  runsUnprotected,
-  type VmFacts,
-  type VmContext,
-  type VmHostState,
-} from "./state.ts";
+import { isGateClosed, isToBegin, isUnprotected, runsUnprotected, type VmFacts } from "./facts.ts";
+import { INSPECT_KEY, RELAPSE_RESET_US, type VmContext, type VmHostState } from "./state.ts";
 import { hasStep, isBlockedByGate } from "./blocked.ts";
 import { healthReport } from "./guest-health.ts";
 import { staysBehind } from "./host-stop.ts";

@@ -6,7 +6,8 @@ import { hasStep, killIfBlocked, killKey } from "./blocked.ts";
 import { cancelMigration } from "./migration.ts";
 import { releasedMark } from "./move-mark.ts";
 import { instanceKey } from "./operations.ts";
-import { isGateClosed, isToBegin, type VmContext, type VmFacts, type VmHostState } from "./state.ts";
+import { isGateClosed, isToBegin, type VmFacts } from "./facts.ts";
+import type { VmContext, VmHostState } from "./state.ts";
 import { orderInterruption } from "./interrupt.ts";
 import { isNameTaken } from "./unmanaged.ts";
 

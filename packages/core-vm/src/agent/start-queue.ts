@@ -4,7 +4,8 @@
  */
 import type { VmId } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
-import { isToBegin, type VmContext, type VmFacts } from "./state.ts";
+import { isToBegin, type VmFacts } from "./facts.ts";
+import type { VmContext } from "./state.ts";
 import { activeVms } from "./idle.ts";
 
 /** A VM that is still being prepared keeps its place for this long. After that it no longer holds up the others. */

@@ -1,13 +1,10 @@
 import { LONGEST_VM_LEASE_US } from "@quorate/contracts";
 import type {
   HostGrace,
-  InstanceCondition,
-  InstanceFailure,
   InstanceReport,
   InstanceState,
   NodeId,
   PlacementName,
-  StorageFence,
   UnmanagedDisks,
   UnprotectedMark,
   ViewName,
@@ -24,13 +21,10 @@ import {
   emptyStepLedger,
   type OrderedStep,
   type StepContext,
-  type StepError,
   type StepLedger,
 } from "@quorate/core-step";
-import { samePlacement } from "../placement.ts";
-import type { HealthFacts } from "./guest-facts.ts";
-import type { ProgressHistory } from "./migration-progress.ts";
-import type { GuestFault, SeenInstance, VmStep } from "./operations.ts";
+import { newFacts, type VmFacts } from "./facts.ts";
+import type { SeenInstance, VmStep } from "./operations.ts";
 
 /** The node lease, as this host's quorum-evaluator reports it. */
 export interface VmGrant {
@@ -88,122 +82,6 @@ export interface HeldOrder {
 export interface UnmanagedDomain extends Readonly<Pick<SeenInstance, "identity" | "condition">> {
   readonly name: string;
   readonly state: InstanceState;
-}
-
-/** Everything that this host knows about one managed VM. */
-export interface VmFacts {
-  vm: VmId;
-  record: VmRecord | null;
-  /** The record as it is on disk. */
-  saved: VmRecord | null;
-  instance: {
-    state: InstanceState;
-    /** Null for a second instance, which is being destroyed. */
-    placement: PlacementName | null;
-    sinceUs: number;
-    held?: boolean;
-    /** With `ended`: libvirt is known to have no process of it. */
-    isGone?: boolean;
-    /** A tool has ended it and tried in vain to start it again, so its end is no stop. */
-    isToRestart?: boolean;
-    pausedBy?: GuestFault;
-    condition?: InstanceCondition | undefined;
-  } | null;
-  /** The placement that a master confirmed during the current lease. It becomes null as soon as the lease lapses. */
-  confirmed: PlacementName | null;
-  /** The placement that was confirmed when the lease lapsed, for as long as the gate stays open under its lease grace. */
-  runsOnUnder: PlacementName | null;
-  /** The host was, or may have been, out of the view since the instance was last confirmed. */
-  wasOut: boolean;
-  /** The term in which `wasOut` became true. Null if `wasOut` is false or the term is unknown. */
-  outInTerm: number | null;
-  /** The latest time until which the gate may be open. It is 0 once the gate was read back as closed. */
-  openUntilUs: number;
-  /** Until this time, an endless opening that was ordered may still take effect. */
-  endlessDueUs: number;
-  /** When an operator asked this incarnation to make the VM unprotected. */
-  unprotectAtUs: number | null;
-  /** What the last renewal opened. The gate is certain to stay so until `graceUs` after `renewedUntilUs`. */
-  open: { network: boolean; storage: boolean };
-  renewedUntilUs: number;
-  graceUs: number;
-  /** The last opening has no end. */
-  isEndless: boolean;
-  /** Since when the gate has passed nothing. Earlier traffic has settled `storageSettleUs` later. */
-  quietSinceUs: number;
-  /** The state of the storage connections. `dirty` ones may hold bytes from before the gate closed. */
-  storage: "dirty" | "clean" | "in-use";
-  /**
-   * The kernel may hold writes of an instance. They outlive its process, and pass whenever the storage gate is open, until
-   * a reset after its end.
-   */
-  hasLeftovers: boolean;
-  /** An earlier incarnation left the storage gate open, and the leftovers have not been discarded since. */
-  wasFoundOpen: boolean;
-  /** The definition for whose disks this host has registered during the current lease, if its storage fences. */
-  joinedFor: string | null;
-  /** This host cannot register with the VM's storage, because a VM here may write to it. */
-  awaitsRegistration: boolean;
-  /** The placement that this incarnation claimed, and whether its one start was ordered. */
-  begun: {
-    placement: PlacementName;
-    started: boolean;
-    claimedAtUs?: number;
-    /** The start has had to wait for its turn. The flag ensures that this is recorded only once. */
-    hasQueued?: true;
-    /** It is kept from the order, because a new master that finds the VM starting does not repeat it. */
-    fence?: StorageFence | undefined;
-    /** When the fence was complete, and for the disks of which definition. */
-    fenced?: { definition: string; atUs: number };
-  } | null;
-  /**
-   * The target placements of the last outgoing and incoming migrations that this incarnation tried. Each is tried only
-   * once.
-   */
-  migrationTried: PlacementName | null;
-  receiveTried: PlacementName | null;
-  /** The outgoing live migration in progress. `cancelled` says why this host is cancelling it. */
-  migration: {
-    to: NodeId;
-    target: PlacementName;
-    history: ProgressHistory;
-    cancelled: StepError | null;
-  } | null;
-  /** The VM was started or resumed, and its MAC addresses have not been announced to the switches since. */
-  unannounced: boolean;
-  failure: InstanceFailure | null;
-  /** A libvirt tool's start of the VM waits in the start guard, or is being carried out. */
-  hasToolStart?: boolean;
-  /** How many times in a row QEMU was found to have paused the VM by itself, and when it last did. */
-  relapses: { times: number; atUs: number; isExpected?: boolean } | null;
-  /** Until this time QEMU may still be reconnecting to its storage, because the gate was closed while it ran. */
-  reconnectsUntilUs?: number;
-  /** When the instance was last killed to end a step that hung behind its closed gate. */
-  killedAtUs?: number;
-  /** The instance was destroyed, and only its connections may remain. */
-  destroyed: boolean;
-  /** The mark of the move that this host is ordered to make. */
-  mark?: VmRecord["moved"];
-  /** The placement to which a live migration took the VM. */
-  movedTo: PlacementName | null;
-  /** Only `starts_per_node` holds the start back. */
-  isQueued?: boolean;
-  /** Set while the instance has a guest with a probe or a `ready_after`. */
-  health?: HealthFacts | undefined;
-  /** The last probe that any instance of the VM has passed in this incarnation. */
-  passedProbe?: string | null;
-  /** The first placement whose guest has failed here without any answer, while its probe had never passed on this host. */
-  unansweredUnder?: PlacementName | undefined;
-  /** The last look for a backup, while a move waits for one or has just been ordered. */
-  backup?: { sign: string | null; atUs: number } | undefined;
-  /** The placement whose instance is known not to end when its guest reboots. */
-  rebootsInPlace?: PlacementName;
-  /** How long the instance has been paused since its guest's clock was last set. */
-  clockLagUs?: number | undefined;
-  /** The last attempt to set that clock has failed, which is not reported yet. */
-  clockFailure?: { cause: string; startedAtUs: number; endedAtUs: number } | undefined;
-  /** When libvirt reset the guest after a panic or a hang. */
-  resetsAtUs?: readonly number[];
 }
 
 /** The state of a host that an operator is stopping. */
@@ -352,7 +230,7 @@ export function createVmHostState(
     cleanUnderTerm: null,
   };
   for (const record of records) {
-    const facts = Object.assign(newFacts(state, record.vm), { record, saved: record });
+    const facts = Object.assign(newFacts(record.vm, nowUs, config.tokenUs), { record, saved: record });
     state.vms[record.vm] = facts;
     if (record.released === null) facts.openUntilUs = nowUs + LONGEST_VM_LEASE_US;
     if (record.unprotected !== undefined && record.unprotected.stage !== "asked")
@@ -368,43 +246,8 @@ export function factsFor(state: VmHostState, vm: VmId): VmFacts {
   const known = state.vms[vm];
   if (known !== undefined && state.active.includes(vm)) return known;
   state.active = [...state.active, vm].sort();
-  return (state.vms[vm] = known === undefined ? newFacts(state, vm) : { ...known });
-}
-
-function newFacts(state: VmHostState, vm: VmId): VmFacts {
-  return {
-    vm,
-    record: null,
-    saved: null,
-    instance: null,
-    confirmed: null,
-    runsOnUnder: null,
-    wasOut: false,
-    outInTerm: null,
-    // An earlier incarnation may have opened the gate, but only one under a stored placement has a lease grace.
-    openUntilUs: state.startedAtUs + state.config.tokenUs,
-    endlessDueUs: state.startedAtUs + state.config.tokenUs,
-    unprotectAtUs: null,
-    quietSinceUs: state.startedAtUs,
-    open: { network: false, storage: false },
-    renewedUntilUs: 0,
-    graceUs: 0,
-    isEndless: false,
-    storage: "dirty",
-    hasLeftovers: true,
-    wasFoundOpen: false,
-    joinedFor: null,
-    awaitsRegistration: false,
-    begun: null,
-    migrationTried: null,
-    receiveTried: null,
-    migration: null,
-    unannounced: false,
-    failure: null,
-    relapses: null,
-    destroyed: false,
-    movedTo: null,
-  };
+  return (state.vms[vm] =
+    known === undefined ? newFacts(vm, state.startedAtUs, state.config.tokenUs) : { ...known });
 }
 
 export type VmContext = StepContext<VmHostState, VmHostEffect>;
@@ -445,52 +288,11 @@ export function leaseEndUs(state: VmHostState): number {
   return grant.nodeLeaseEndUs;
 }
 
-/** Notes in the record whether Quorate paused the VM, so that the next incarnation knows. */
-export function setSuspended(facts: VmFacts, suspended: boolean): void {
-  const { record } = facts;
-  if (record !== null && record.released === null && record.suspended !== suspended)
-    facts.record = { ...record, suspended };
-}
-
-/** Whether this incarnation has claimed the placement and has not yet ordered its one start. */
-export function isToBegin({ begun }: VmFacts, placement: PlacementName): boolean {
-  return begun !== null && !begun.started && samePlacement(begun.placement, placement);
-}
-
-/** A placement allows one start, so a VM is never started again under a released placement. */
-export function isOver({ record }: VmFacts, placement: PlacementName): boolean {
-  return record !== null && record.released !== null && samePlacement(record.placement, placement);
-}
-
 /** Whether a domain of this name would be the instance of a placement. */
 export function isPlacedHere({ vms }: Readonly<VmHostState>, name: string): boolean {
   const facts = Object.hasOwn(vms, name) ? vms[name] : undefined;
   if (facts?.instance != null) return facts.instance.placement !== null;
   return facts?.record?.released === null;
-}
-
-/** Whether the placement's instance has no guest, and only gives a command the VM's disks. */
-export function isHold({ record }: VmFacts): boolean {
-  return record?.started?.hold !== undefined;
-}
-
-/** Whether the storage gate must stay closed until the next reset. */
-export function needsReset({ storage, instance, hasLeftovers }: VmFacts): boolean {
-  return storage === "dirty" || (instance === null && hasLeftovers);
-}
-
-export function isGateClosed(facts: VmFacts, nowUs: number): boolean {
-  return nowUs >= facts.openUntilUs;
-}
-
-/** Whether the VM needs no lease. All hosts have stored its mark, and the stage is on disk for the next incarnation. */
-export function isUnprotected({ record, saved }: VmFacts): boolean {
-  return record?.unprotected?.stage === "open" && saved?.unprotected?.stage === "open";
-}
-
-/** Whether the VM's gates are open without an end, so that it would not notice if Quorate stopped. */
-export function runsUnprotected(facts: VmFacts): boolean {
-  return facts.isEndless && isUnprotected(facts);
 }
 
 /** The interval between inspections of the instances. It is the fallback for a missed change notification. */

@@ -4,7 +4,8 @@ import { orderStep } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
 import { hasStep } from "./blocked.ts";
 import type { InstanceEnd } from "./operations.ts";
-import type { VmContext, VmFacts } from "./state.ts";
+import type { VmFacts } from "./facts.ts";
+import type { VmContext } from "./state.ts";
 
 const STOPS: Partial<Record<InstanceEnd, string>> = {
   "shut-down": "was shut down, by its guest or by virsh shutdown, and stays off (on_shutdown)",

@@ -23,12 +23,12 @@ import type { GuestEvent } from "./guest-facts.ts";
 import { planHealth, takeGuestEvent } from "./guest-health.ts";
 import { cleanUnderTerm, planReport } from "./report.ts";
 import { type GateOpening, type InstanceEnd, instanceKey, type VmOutcome } from "./operations.ts";
+import type { VmFacts } from "./facts.ts";
 import {
   cloneHostState,
   factsFor,
   leaseVerdict,
   type VmContext,
-  type VmFacts,
   type VmGrant,
   type VmHostConfig,
   type VmHostEffect,

@@ -13,7 +13,8 @@ import {
   waitsUntil,
 } from "@quorate/core-step";
 import { instanceKey, type VmOperation, type VmOutcome } from "./operations.ts";
-import { leaseVerdict, type VmContext, type VmFacts, type VmHostState } from "./state.ts";
+import type { VmFacts } from "./facts.ts";
+import { leaseVerdict, type VmContext, type VmHostState } from "./state.ts";
 import { samePlacement, usesFencingStorage } from "../placement.ts";
 import { hasDisputedDomain } from "./unmanaged.ts";
 import { activeVms } from "./idle.ts";

@@ -6,7 +6,8 @@ import { quotedForShell, type VmId } from "@quorate/contracts";
 import { samePlacement } from "../placement.ts";
 import { noteEnd, setGone } from "./observe.ts";
 import { type InstanceEnd, instanceKey } from "./operations.ts";
-import { isHold, leaseVerdict, type VmContext, type VmFacts, type VmHostState } from "./state.ts";
+import { isHold, type VmFacts } from "./facts.ts";
+import { leaseVerdict, type VmContext, type VmHostState } from "./state.ts";
 import { mayRunUnplaced } from "./unmanaged.ts";
 
 /** How long a tool's start waits for its placement. libvirt lists no domain meanwhile. */

@@ -3,15 +3,8 @@ import type { InstanceReport, InstanceState, PlacementName, VmId, VmRecord } fro
 import { waitsUntil } from "@quorate/core-step";
 import { isGivenUp, runsHandedBack } from "../placement.ts";
 import { instanceKey, type SeenInstance } from "./operations.ts";
-import {
-  factsFor,
-  isOver,
-  isPlacedHere,
-  type UnmanagedDomain,
-  type VmContext,
-  type VmFacts,
-  type VmHostState,
-} from "./state.ts";
+import { isOver, type VmFacts } from "./facts.ts";
+import { factsFor, isPlacedHere, type UnmanagedDomain, type VmContext, type VmHostState } from "./state.ts";
 import { activeVms } from "./idle.ts";
 
 /** The state of whichever domain has this name here, managed or not. */

@@ -1,5 +1,6 @@
 import type { VmRecord } from "@quorate/contracts";
-import { leaseVerdict, type VmFacts, type VmContext, WATCHDOG_KEY } from "./state.ts";
+import type { VmFacts } from "./facts.ts";
+import { leaseVerdict, type VmContext, WATCHDOG_KEY } from "./state.ts";
 import { isGated, reliesOnWatchdog, shorterGuarantee, samePlacement } from "../placement.ts";
 import { hasFailed, orderStep, sortedKeys, failureOf, wakeAt } from "@quorate/core-step";
 import { mayRunUnplaced } from "./unmanaged.ts";

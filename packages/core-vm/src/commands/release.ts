@@ -1,6 +1,6 @@
 /** What `vm release` refuses and commits (ADR 81). */
 import { QuorateError, quotedForShell, undefineCommand, type VmRecord } from "@quorate/contracts";
-import { runsUnprotected, type VmFacts } from "../agent/state.ts";
+import { runsUnprotected, type VmFacts } from "../agent/facts.ts";
 import { runsHandedBack } from "../placement.ts";
 import { refuseHeld } from "./hold.ts";
 import { type Peers, refuseOlderPeers } from "./peers.ts";

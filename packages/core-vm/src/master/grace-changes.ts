@@ -11,17 +11,39 @@ import { relocateAfterUs } from "./relocate-after.ts";
 import type { RelocatorContext } from "./state.ts";
 
 const RETRY_US = 2_000_000;
+/** Hosts that are starting together have reported by then. */
+const EXPLAIN_AFTER_US = 60_000_000;
 
 export function reviseGrace(context: RelocatorContext): void {
   const { state, masterState, nowUs } = context;
   if (state.cluster.desired === undefined || !isGraceKnown(context)) return;
-  const grace = nextGrace(context, state.cluster.desired.grace ?? { epoch: 0, granted: NO_GRACE });
+  const current = state.cluster.desired.grace ?? { epoch: 0, granted: NO_GRACE };
+  explainMissingGrace(context, current.granted);
+  const grace = nextGrace(context, current);
   if (grace === null) return;
   const last = masterState.graceCommit;
   if (last?.epoch === grace.epoch && waitsUntil(context, last.atUs + RETRY_US)) return;
   masterState.graceCommit = { epoch: grace.epoch, atUs: nowUs };
   context.effects.push({ kind: "commit-grace", grace });
   wakeAt(context, nowUs + RETRY_US);
+}
+
+/** Names the hosts that keep the grace off, once for each master. */
+function explainMissingGrace(context: RelocatorContext, granted: GraceTable): void {
+  const { state, masterState, known } = context;
+  const { config, cluster } = state;
+  if (masterState.isGraceExplained === true || known.names.length === 0) return;
+  const nodes = config.nodes.filter((node) => !respectsGrace(context, node, granted));
+  if (nodes.length === 0 || graceFor(config.relocateAfterUs, config) === 0) return;
+  if (waitsUntil(context, masterState.sinceUs + EXPLAIN_AFTER_US)) return;
+  masterState.isGraceExplained = true;
+  const causes = nodes.map((node) => {
+    const report = cluster.reports[node];
+    if (report === undefined) return `node ${node} has not reported its version yet`;
+    return `node ${node} ${report.endsGrace === true ? "is about to be downgraded" : "runs an older version"}`;
+  });
+  const message = `VMs do not run on through a short outage of their host, because ${causes.join(", and ")}.`;
+  context.recordReason("VM_NO_LEASE_GRACE", message, { nodes: nodes.join(" ") });
 }
 
 function nextGrace(context: RelocatorContext, current: LeaseGrace): LeaseGrace | null {

@@ -248,6 +248,7 @@ export interface MasterState {
   leaseEnds: Readonly<Record<NodeId, { readonly atUs: number; readonly view: ViewName | null }>>;
   /** The last attempt to commit a lease grace. */
   graceCommit?: { readonly epoch: number; readonly atUs: number };
+  isGraceExplained?: boolean;
   /** The stopping hosts, each with the time when this master learnt of it. */
   stoppingHosts: Record<NodeId, number>;
   /** The hosts whose disk takes no writes, and since when. */

@@ -1,7 +1,8 @@
 /** Decides what this host's instances do with a copy. */
 import { type NodeId, type Replication, replicationOfStorage, type VmId } from "@quorate/contracts";
 import { diskUseOf } from "../agent/disk-use.ts";
-import type { VmFacts, VmHostState } from "../agent/state.ts";
+import type { VmFacts } from "../agent/facts.ts";
+import type { VmHostState } from "../agent/state.ts";
 import { mayRunUnplaced } from "../agent/unmanaged.ts";
 import { ownCopyOf } from "./current.ts";
 import { copyOn } from "./records.ts";
