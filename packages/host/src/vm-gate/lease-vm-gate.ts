@@ -15,7 +15,7 @@ import {
   NOTHING_GATED,
   type SelectedOpening,
 } from "./vm-filter.ts";
-import type { GatedVm, ResetOptions, VmGate, VmGateInspection, VmOpening } from "./vm-gate.ts";
+import type { GatedVm, ResetOptions, LoadOptions, VmGate, VmGateInspection, VmOpening } from "./vm-gate.ts";
 import type { AddedTaps } from "./tap-groups.ts";
 import { checkVms } from "./vm-ruleset.ts";
 import type { VmSockets } from "./vm-sockets.ts";
@@ -49,14 +49,19 @@ export class LeaseVmGate implements VmGate {
     gatedVms: readonly GatedVm[],
     storage: readonly StorageEndpoint[],
     networks: readonly StorageNetwork[] = [],
-    libvirtUser = DEBIAN_LIBVIRT_USER,
+    { libvirtUser = DEBIAN_LIBVIRT_USER, holdsAttempts }: LoadOptions = {},
   ): Promise<VmGateInspection["open"] | null> {
     const wanted = { gatedVms: [...gatedVms], storage: [...storage], networks: [...networks] };
     checkVms(wanted);
     const generation = this.#generation;
     const unmanagedUsers = await this.#sockets.unmanagedUsers(wanted);
     if (generation !== this.#generation) return null;
-    const gated = { ...wanted, unmanagedUsers, libvirtUser: libvirtUserToRefuse(networks, libvirtUser) };
+    const gated = {
+      ...wanted,
+      unmanagedUsers,
+      holdsAttempts,
+      libvirtUser: libvirtUserToRefuse(networks, libvirtUser),
+    };
     this.#gated = gated;
     // Adding one VM must not cancel the renewal of the others.
     await this.#rule.loadAfterRenewal(gated, (before) =>

@@ -34,7 +34,8 @@ import {
   expectedVmTable,
   type VmTable,
   renderGroupAddition,
-  renderHoldAddition,
+  renderHoldChange,
+  HOLD_ATTEMPTS_MARK,
   renderVmRemoval,
   renderVmTables,
   renderStorageChange,
@@ -101,6 +102,7 @@ export class NftVmFilter implements VmFilter {
       verifierFor(TableVersion.networks),
       verifierFor(TableVersion.leases),
       verifierFor(TableVersion.bareAcks),
+      verifierFor(TableVersion.heldAttempts),
     ];
   }
 
@@ -145,7 +147,7 @@ export class NftVmFilter implements VmFilter {
     this.#found = null;
     const networks = gatedNetworks(gated);
     const leased = leasedUsersOf(gated.gatedVms);
-    const version = versionFor(networks, leased);
+    const version = versionFor(networks, leased, gated.holdsAttempts === true);
     const bridge = await this.#list("bridge");
     const inet = await this.#list("inet");
     this.#isDamaged = !(await this.#isOurs("bridge", bridge)) || !(await this.#isOurs("inet", inet));
@@ -170,8 +172,9 @@ export class NftVmFilter implements VmFilter {
       lines.push(renderNetworkAddition());
     if (found < TableVersion.leases && version >= TableVersion.leases) lines.push(renderLeaseAddition());
     if (found === TableVersion.leases) lines.push(renderOrphanChange());
-    if (found < TableVersion.bareAcks && Math.max(found, version) >= TableVersion.leases)
-      lines.push(renderHoldAddition());
+    const isHeld = found === TableVersion.heldAttempts;
+    if (!isHeld && version === TableVersion.heldAttempts) lines.push(renderHoldChange(true));
+    if (isHeld && gated.holdsAttempts === false) lines.push(renderHoldChange(false));
     lines.push(
       ...renderNetworkChange(networksIn(inet), networks),
       ...renderLeaseChange(leasedIn(inet), leased),
@@ -415,15 +418,20 @@ function storageIn(inet: Listing | undefined): readonly string[] {
   return [...elements(inet, "storage4"), ...elements(inet, "storage6")].map(({ key }) => key).sort();
 }
 
-/** A table never goes back to an earlier version; its sets are emptied instead. */
+/** A table never goes back beyond `bareAcks`; its sets are emptied instead. */
 function versionOf(listing: Listing | undefined): TableVersion {
+  if (listing?.skeleton.includes(HOLD_ATTEMPTS_MARK) === true) return TableVersion.heldAttempts;
   if (listing?.skeleton.includes("chain bare_ack {") === true) return TableVersion.bareAcks;
   if (listing?.skeleton.includes("set leased {") === true) return TableVersion.leases;
   return listing?.skeleton.includes("set confined {") === true ? TableVersion.networks : TableVersion.basic;
 }
 
-function versionFor(networks: NetworkElements, { leased }: LeasedUsers): TableVersion {
-  if (leased.length > 0) return TableVersion.bareAcks;
+function versionFor(
+  networks: NetworkElements,
+  { leased }: LeasedUsers,
+  holdsAttempts: boolean,
+): TableVersion {
+  if (leased.length > 0) return holdsAttempts ? TableVersion.heldAttempts : TableVersion.bareAcks;
   return needsNetworks(networks) ? TableVersion.networks : TableVersion.basic;
 }
 

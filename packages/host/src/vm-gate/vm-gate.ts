@@ -3,6 +3,16 @@ import type { GateRenewal, GateClosing, GateStats } from "../gate/gate.ts";
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import type { AddedTaps } from "./tap-groups.ts";
 
+export interface LoadOptions {
+  /** It is refused in the networks, as is Debian's user of libvirt. */
+  readonly libvirtUser?: number | undefined;
+  /**
+   * Whether a VM's attempts to connect get no answer behind its closed gate, instead of a refusal. Released versions
+   * would replace a table with that rule, and so cut all VMs off. If omitted, the table stays as it is.
+   */
+  readonly holdsAttempts?: boolean | undefined;
+}
+
 export interface ResetOptions {
   /** Spares the connections that the process still has open and that have no queued bytes. */
   readonly keepsIdle?: boolean;
@@ -73,7 +83,7 @@ export interface VmGate {
   /**
    * Creates the tables, or changes what they gate without touching what is open. Intact tables are adopted with
    * whatever a previous process left open, which will expire. Returns what was open, or null if the tables had to be
-   * changed. `libvirtUser` is refused in the networks, as is Debian's user of libvirt.
+   * changed.
    * Throws CONFIG_INVALID, NOT_ROOT, TOOL_MISSING, TOOL_FAILED. After a failure, the VMs that were loaded before can
    * still be renewed, unless the tables were found damaged.
    */
@@ -81,7 +91,7 @@ export interface VmGate {
     gatedVms: readonly GatedVm[],
     storage: readonly StorageEndpoint[],
     networks?: readonly StorageNetwork[],
-    libvirtUser?: number,
+    options?: LoadOptions,
   ): Promise<VmGateInspection["open"] | null>;
   /**
    * Gates those Open vSwitch ports of these VMs whose taps exist, and returns the VMs for which that failed. Renewals

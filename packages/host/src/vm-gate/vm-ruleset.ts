@@ -45,17 +45,31 @@ const BRIDGE_HOOKS = [
 ] as const;
 
 /**
- * Each version of the inet table contains the previous one. Released versions of Quorate wrote the first three, so an
- * upgrade recognises them and adds the rest without closing any gate.
+ * Each version of the inet table contains the previous one. Released versions of Quorate wrote the first four, so an
+ * upgrade recognises them and adds the rest without closing any gate. Their text must never change.
  */
-export const TableVersion = { basic: 0, networks: 1, leases: 2, bareAcks: 3 } as const;
+export const TableVersion = { basic: 0, networks: 1, leases: 2, bareAcks: 3, heldAttempts: 4 } as const;
 export type TableVersion = (typeof TableVersion)[keyof typeof TableVersion];
 
 /**
  * QEMU doubles its delay after each refused connection, up to 16 s. So the attempt of a VM whose gate is closed gets no
  * answer instead, and is ended when the gate opens.
  */
-const HOLD_ATTEMPTS = `tcp flags syn / fin,syn,rst,ack meta skuid ${VM_USER_FIRST}-${VM_USER_LAST} meta skuid != @user drop`;
+export const HOLD_ATTEMPTS_MARK = "meta skuid != @user drop";
+const HOLD_ATTEMPTS = `tcp flags syn / fin,syn,rst,ack meta skuid ${VM_USER_FIRST}-${VM_USER_LAST} ${HOLD_ATTEMPTS_MARK}`;
+
+function storageChain(holdsAttempts: boolean): readonly string[] {
+  return [
+    "chain storage {",
+    ...(holdsAttempts ? [HOLD_ATTEMPTS] : []),
+    "meta skuid @user accept",
+    "tcp flags rst / fin,syn,rst accept",
+    `meta skuid ${STORAGE_PROBE_USER} tcp flags syn / fin,syn,rst,ack accept`,
+    `meta skuid ${STORAGE_PROBE_USER} drop`,
+    "meta l4proto tcp reject with tcp reset",
+    "}",
+  ];
+}
 
 const BODIES: Readonly<Record<VmTable, (version: TableVersion, hasGroups: boolean) => readonly string[]>> = {
   bridge: (_version, hasGroups) => [
@@ -82,14 +96,7 @@ const BODIES: Readonly<Record<VmTable, (version: TableVersion, hasGroups: boolea
       ...(version >= TableVersion.networks ? NETWORK_OUTPUT : []),
       ...(version >= TableVersion.leases ? LEASE_OUTPUT : []),
     ]),
-    "chain storage {",
-    ...(version >= TableVersion.bareAcks ? [HOLD_ATTEMPTS] : []),
-    "meta skuid @user accept",
-    "tcp flags rst / fin,syn,rst accept",
-    `meta skuid ${STORAGE_PROBE_USER} tcp flags syn / fin,syn,rst,ack accept`,
-    `meta skuid ${STORAGE_PROBE_USER} drop`,
-    "meta l4proto tcp reject with tcp reset",
-    "}",
+    ...storageChain(version >= TableVersion.heldAttempts),
     ...(version >= TableVersion.networks ? networkChain() : []),
     ...(version >= TableVersion.leases ? LEASED_CHAIN : []),
     ...(version === TableVersion.leases ? FIRST_ORPHAN_CHAIN : []),
@@ -132,8 +139,10 @@ export function renderGroupAddition(): string {
   return ["table bridge quorate_machines {", ...GROUP_SET_LINES, ...chains, "}"].join("\n");
 }
 
-export function renderHoldAddition(): string {
-  return `insert rule inet quorate_machines storage ${HOLD_ATTEMPTS}`;
+/** Returns a script that adds or removes the rule that holds attempts. It must run as one transaction. */
+export function renderHoldChange(holdsAttempts: boolean): string {
+  const table = ["table inet quorate_machines {", ...storageChain(holdsAttempts), "}"];
+  return ["flush chain inet quorate_machines storage", ...table].join("\n");
 }
 
 export function renderVmRemoval(): string {

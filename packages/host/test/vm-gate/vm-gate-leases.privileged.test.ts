@@ -131,7 +131,7 @@ describe("the gate on this kernel", () => {
     "leaves a VM's attempt to reach $address unanswered until it is ended",
     async (server) => {
       await world.server();
-      await gate.load([LEASED, BETA], STORAGE);
+      await gate.load([LEASED, BETA], STORAGE, [], { holdsAttempts: true });
       const script = `net.connect(${server.port}, "${server.address}").on("error", (error) => console.log(error.code))`;
       const attempt = (user: number) => world.startProcess([...world.asUser(user), ...node(script)]);
       const waiting = () => world.cable.inHost("ss", "-Htne", "state", "syn-sent").match(/uid:\d+/g) ?? [];
@@ -304,6 +304,22 @@ describe("the gate on this kernel", () => {
     const table = world.cable.inHost("nft", "list table inet quorate_machines");
     for (const part of ["jump bare_ack", `${ALPHA_USER} timeout`, "10.77.0.1 . 1"])
       expect(table).toContain(part);
+  });
+
+  test("adds and removes the rule that holds attempts, and closes nothing", async () => {
+    const rules = () => world.cable.inHost("nft", "list chain inet quorate_machines storage");
+    const released = rules();
+    await open(world, gate);
+    for (const [holdsAttempts, hasRule] of [
+      [true, true],
+      [undefined, true],
+      [false, false],
+    ]) {
+      const next = world.gate();
+      await next.load([LEASED], [], [], { holdsAttempts });
+      expect(await next.inspect()).toMatchObject({ intact: true, open: [{ vm: "alpha" }] });
+      expect(rules() !== released).toBe(hasRule);
+    }
   });
 
   test("notices a changed set or chain, and repairs it", async () => {

@@ -92,13 +92,13 @@ describe.each([
       [OTHER, "alpha beta "],
       [0, "alpha beta other "],
     ] as const) {
-      await gate.load(VMS, [], NETWORKS, libvirtUser);
+      await gate.load(VMS, [], NETWORKS, { libvirtUser: libvirtUser });
       expect(await gate.inspect()).toMatchObject({ intact: true, open: [{ vm: "alpha" }, { vm: "beta" }] });
       expect((await connecting()).within).toBe(within);
     }
     expect(await world.connects(0, WITHIN)).toBe(true);
     await gate.unload();
-    await gate.load(VMS, [], NETWORKS, OTHER);
+    await gate.load(VMS, [], NETWORKS, { libvirtUser: OTHER });
     expect([(await connecting()).within, (await gate.inspect()).intact]).toEqual(["", true]);
   });
 

@@ -162,9 +162,8 @@ export class RealVmWorld implements VmWorld {
 
   connects(user: number, { address, port }: StorageEndpoint): Promise<boolean> {
     const script = `exec 3<>/dev/tcp/${address}/${port}`;
-    // A VM's attempt behind a closed gate gets no answer, and the kernel repeats a lost one after a second.
     // Bash takes Node's pipe for a network connection, and would then run root's .bashrc within the time limit.
-    return succeeds([...this.asUser(user), "timeout", "2", "bash", "--norc", "-c", script]);
+    return succeeds([...this.asUser(user), "timeout", "5", "bash", "--norc", "-c", script]);
   }
 
   asUser(user: number): readonly string[] {

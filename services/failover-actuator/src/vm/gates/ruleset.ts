@@ -45,6 +45,8 @@ export class GateRuleset {
   readonly #isKernelPortal = watchKernelPortals();
   #configured: readonly StorageEndpoint[] = [];
   #loaded = "";
+  /** Unknown until the first report. */
+  #holdsAttempts: boolean | undefined;
   /** The VMs with such ports at the last attempt to hook them, as JSON. It is empty when another attempt is due. */
   #hookedLast = "";
   #unhooked: ReadonlyMap<string, QuorateError> = new Map();
@@ -257,6 +259,13 @@ export class GateRuleset {
     if (this.#inKernel !== null) await this.load();
   }
 
+  /** A released version must not find the rule that holds attempts. A load that fails is repeated after a renewal. */
+  expectDowngrade(isExpected: boolean): void {
+    if (this.#holdsAttempts === !isExpected) return;
+    this.#holdsAttempts = !isExpected;
+    this.refresh().catch(() => undefined);
+  }
+
   async #loadNow(): Promise<void> {
     if (!(await this.isNeeded())) return;
     const vms = [...this.#vms.values()]
@@ -278,10 +287,11 @@ export class GateRuleset {
       // The rule would cut the kernel off from its LUNs. The lease still covers every connection of a VM (ADR 47).
       .filter((endpoint) => !this.#isKernelPortal(endpoint));
     const libvirtUser = networks.length === 0 ? undefined : libvirtAccount().user;
-    const wanted = JSON.stringify([vms, endpoints, networks, libvirtUser]);
+    const options = { libvirtUser, holdsAttempts: this.#holdsAttempts };
+    const wanted = JSON.stringify([vms, endpoints, networks, options]);
     if (wanted === this.#loaded) return;
     const atMs = performance.now();
-    const open = await this.#gate.load(vms, endpoints, networks, libvirtUser);
+    const open = await this.#gate.load(vms, endpoints, networks, options);
     this.#found = open === null ? null : { open, atMs };
     this.#loaded = wanted;
     // The load may have found the ports' table changed, and only hooking them again repairs it.

@@ -145,7 +145,7 @@ function createStepDeps(
 function reportCompleter(
   runDir: string,
   areRecordsLost: boolean,
-  { migrations, storage }: HostParts,
+  { migrations, storage, ruleset }: HostParts,
   later: () => Later,
 ): (whole: VmReport) => VmReport {
   const upgrade = new UpgradeWatch();
@@ -153,6 +153,8 @@ function reportCompleter(
     const { vmLoop, portals, domains, replicated, offers, firmware } = later();
     const { leftovers } = domains.loop;
     const report = reportForAllHosts(whole, vmLoop.cluster, vmLoop.inventory);
+    const downgrade = reportedDowngrade(runDir);
+    ruleset.expectDowngrade(downgrade.endsGrace === true);
     // `sequence` must stay the last key, so that receivers can recognise a repeated report and parse it only once.
     return {
       ...migrations.reported(report),
@@ -162,7 +164,7 @@ function reportCompleter(
       ...storage.reported(report),
       ...replicated.reported(),
       ...upgrade.reported(vmLoop.cluster),
-      ...reportedDowngrade(runDir),
+      ...downgrade,
       offer: offers.own.offer.digest,
       firmware: firmware.revision,
       ...report,
