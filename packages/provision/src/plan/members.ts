@@ -119,7 +119,7 @@ export function addressesFor({ config }: RunningCluster, facts: HostFacts): stri
       ring === 0
         ? attachmentOf(facts, others[0] ?? "")
         : ownAddresses(facts, config)
-            .filter(({ address }) => !addresses.includes(address))
+            .filter(({ address, kind }) => kind === "static" && !addresses.includes(address))
             .find((each) => others.some((other) => isInNetwork(other, networkOf(each))));
     if (own === null || own === undefined) break;
     addresses.push(own.address);
