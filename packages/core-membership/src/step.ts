@@ -203,7 +203,7 @@ function onWithdraw({ state, reasons }: StepContext): void {
   if (state.isWithdrawn === true) return;
   state.isWithdrawn = true;
   const message =
-    "This host has lost ring 0 and the SAN of its VMs. It ignores its other rings until ring 0 is back, so that other hosts can take the VMs.";
+    "This host has lost ring 0 and the storage of its VMs. It ignores its other rings until ring 0 is back, so that other hosts can take the VMs.";
   reasons.push({ code: "withdrawn", message, facts: {} });
 }
 

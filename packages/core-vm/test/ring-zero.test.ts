@@ -63,6 +63,12 @@ describe("a host", () => {
     expect(lacksRingZero(seeing(rings), voters(3))).toBe(lacks);
   });
 
+  it("that reaches only the witness lacks ring 0 if it has lost a cable", () => {
+    const config = { ...voters(2), totalVotes: 3, witness: { id: 3 } } as ClusterConfig;
+    expect(lacksRingZero(seeing({ 2: [1], 3: [0] }), config)).toBe(false);
+    expect(lacksRingZero(seeing({ 2: [1], 3: [0] }), config, true)).toBe(true);
+  });
+
   it("reports at once that it lacks ring 0, and that a VM is not served", () => {
     const bench = running();
     loseRingZero(bench);
@@ -74,15 +80,20 @@ describe("a host", () => {
 });
 
 describe("a host without ring 0", () => {
-  function withdraws(change: Partial<VmRecord>, other: Partial<VmReport> = {}, neighbour?: string): boolean {
+  function withdraws(
+    change: Partial<VmRecord>,
+    other: Partial<VmReport> = {},
+    neighbour?: "served" | "unserved",
+  ): boolean {
     const bench = running();
     loseRingZero(bench);
     bench.input({ kind: "storage", gone: ["san"] });
+    if (neighbour === "unserved") bench.input({ kind: "unserved", vms: ["b"] });
     const { a } = bench.state.vms;
     if (a?.record == null) throw new Error("the VM runs");
     const vms = { a: { ...a, record: { ...a.record, ...change } } };
     if (neighbour !== undefined)
-      Object.assign(vms, { b: { ...a, vm: "b", record: { ...a.record, vm: "b", storages: [neighbour] } } });
+      Object.assign(vms, { b: { ...a, vm: "b", record: { ...a.record, vm: "b", storages: ["san"] } } });
     const host = { ...bench.state, vms, active: Object.keys(vms) };
     return shouldWithdraw(host, seeing({ 2: [1], 3: [] }), { 2: { ...emptyReport(2), ...other } });
   }
@@ -90,12 +101,13 @@ describe("a host without ring 0", () => {
 
   it("withdraws for a VM on a SAN that it has lost and another host reaches", () => {
     expect(withdraws(ON_SAN)).toBe(true);
-    expect(withdraws(ON_SAN, {}, "san")).toBe(true);
+    expect(withdraws(ON_SAN, {}, "unserved")).toBe(true);
+    expect(withdraws({ gated: false })).toBe(true);
   });
 
   it("stays if the VM can be destroyed, another VM is healthy, or no other host is better off", () => {
     expect(withdraws({})).toBe(false);
-    expect(withdraws(ON_SAN, {}, "other")).toBe(false);
+    expect(withdraws(ON_SAN, {}, "served")).toBe(false);
     expect(withdraws(ON_SAN, { storageGone: ["san"] })).toBe(false);
     expect(withdraws(ON_SAN, { withoutRingZero: true })).toBe(false);
   });
@@ -176,7 +188,7 @@ describe("a master", () => {
 
   it("restarts a VM that is cut off and cannot be migrated after relocate_after, and says why", () => {
     const master = withoutLiveMigration(withLoss(WITHOUT_BRIDGE, { cutOff: ["vmbr0"] }));
-    expect(secondsUntilKilled(master)).toBe(10);
+    expect(secondsUntilKilled(master)).toBe(11);
     const reason = master.recorded.find(({ code }) => code === "VM_STRANDED");
     expect(reason?.message).toEqual(mentioning("vmbr0", "ring 0"));
   });
@@ -184,11 +196,11 @@ describe("a master", () => {
   it("shuts a VM down for its move only after relocate_after, and gives that until storage_patience", () => {
     const master = withLoss(WITHOUT_BRIDGE, { cutOff: ["vmbr0"] }, { move: "restart" });
     expect(planCutOff(master.state, { node: 2, device: "vmbr0", vms: ["a"] }, master.nowUs).left).toEqual([]);
-    master.advance(ALL, 9 * SECOND_US);
+    master.advance(ALL, 10 * SECOND_US);
     expect(master.codes).not.toContain("VM_RESTARTING");
     master.advance(ALL);
     expect(master.codes).toContain("VM_RESTARTING");
-    expect(secondsUntilKilled(master)).toBe(21);
+    expect(secondsUntilKilled(master)).toBe(20);
   });
 
   it("restarts none on a host that has ring 0, and none that is not gated", () => {
@@ -198,12 +210,28 @@ describe("a master", () => {
     expect(secondsUntilKilled(withoutLiveMigration(ungated))).toBeNull();
   });
 
+  it("migrates nothing while a common outage begins, nor for relocate_after once the others have ring 0 again", () => {
+    const master = withLoss(WITHOUT_BRIDGE, { cutOff: ["vmbr0"] });
+    const after = (seconds: number, changes: Record<number, Partial<VmReport>>) => {
+      for (const [node, change] of Object.entries(changes))
+        Object.assign(master.hosts.get(Number(node)) ?? {}, { change });
+      master.advance(ALL, seconds * SECOND_US);
+      return master.codes.filter((code) => code === "VM_MOVING" || code === "VM_STRANDED");
+    };
+    expect(after(2, { 1: WITHOUT_BRIDGE })).toEqual([]);
+    expect(after(20, { 3: WITHOUT_BRIDGE })).toEqual([]);
+    // Node 3 has a carrier, but reaches nobody.
+    expect(after(20, { 3: { withoutRingZero: true } })).toEqual([]);
+    expect(after(9.9, { 1: {}, 3: {} })).toEqual([]);
+    expect(after(0.5, {})).toEqual(["VM_MOVING"]);
+  });
+
   it("begins the wait when another host has the bridge again", () => {
     const master = withoutLiveMigration(withLoss(WITHOUT_BRIDGE, { cutOff: ["vmbr0"] }));
     for (const node of [1, 3]) Object.assign(master.hosts.get(node) ?? {}, { change: WITHOUT_BRIDGE });
     expect(secondsUntilKilled(master)).toBeNull();
     Object.assign(master.hosts.get(3) ?? {}, { change: {} });
-    expect(secondsUntilKilled(master)).toBe(10);
+    expect(secondsUntilKilled(master)).toBe(11);
   });
 
   it("does not try to migrate a replicated VM, which it restarts on the other copy", () => {
@@ -219,7 +247,7 @@ describe("a master", () => {
     const diskCopies = [{ ...copy, isPrimary: false, connection: "connecting" as const }];
     Object.assign(master.hosts.get(3) ?? {}, { change: { diskCopies, features } });
     Object.assign(master.hosts.get(2) ?? {}, { change: { ...WITHOUT_BRIDGE, diskCopies } });
-    expect(secondsUntilKilled(master)).toBe(10);
+    expect(secondsUntilKilled(master)).toBe(11);
     expect(master.orderTo(2)).toMatchObject({ owner: 3 });
     expect(master.codes).not.toContain("VM_MOVING");
   });

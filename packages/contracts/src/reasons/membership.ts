@@ -75,7 +75,7 @@ export const MEMBERSHIP_DECISIONS = {
   },
   withdrawn: {
     weight: "important",
-    rule: "A host that has lost ring 0 and a SAN ignores its other rings, if none of its VMs is healthy and another host reaches that SAN. A VM that waits for a SAN can be restarted elsewhere only once its host is fenced.",
+    rule: "A host that has lost ring 0 and its storage ignores its other rings, if none of its VMs is healthy and another host reaches that storage. A VM that waits for a SAN, or is not gated, can be restarted elsewhere only once its host is fenced.",
     otherwise: "It ends when the host hears another one on ring 0.",
   },
   "network-whole": {

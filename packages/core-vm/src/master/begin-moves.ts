@@ -64,10 +64,10 @@ export function beginMoves(context: RelocatorContext): void {
     if (waitsUntil(context, entry.retryAtUs) || !isMovable(context, entry, newest.record)) continue;
     const isLive = goesLive(entry, newest.record) && !restartsForProcessor(context, entry, newest, asked?.to);
     if (isLive && waitsForSlot(context, entry, entry.state.owner)) continue;
-    if (!isLive && !isWanted && waitsForBridge(context, entry, newest.record)) continue;
     const target = asked?.to ?? targetOf(context, entry, newest, isLive);
     if (target === null || target === entry.state.owner) continue;
     if (!canReceive(context, entry, newest.record, target)) continue;
+    if (!isWanted && waitsForBridge(context, entry, newest.record, isLive)) continue;
     // A marked move waits for a backup, which a VM that has lost its network or its disk must not.
     const isForced = asked === undefined && (lost !== null || hasNoDisk) && backupOf(context, entry) !== null;
     const mark = isForced ? undefined : markOf(context, entry, target, asked);

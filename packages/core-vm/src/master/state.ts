@@ -115,8 +115,11 @@ export interface VmEntry {
   plannedOn?: NodeId | undefined;
   /** Since when the VM is to be shut down, and whether that waits for VMs that start after it. */
   shutdownWait?: { sinceUs: number; isHeld: boolean } | undefined;
-  /** Since when the VM has lacked its bridge or its storage, while another host has them. */
-  unreachableSinceUs?: number | undefined;
+  /**
+   * Set while the VM lacks its bridge or its storage: since when another host has had them, and whether none had them
+   * before that.
+   */
+  unreachable?: Readonly<{ sinceUs: number | null; wasCommon: boolean }> | undefined;
   /** Since when this master has seen the VM's probe fail. */
   failingSinceUs?: number | undefined;
   /** Why that may not be the guest's fault. */

@@ -22,34 +22,54 @@ export function noteUnreachable(context: RelocatorContext): void {
   for (const { entry, newest } of managedVms(context)) {
     const { owner } = entry.state;
     const instance = owner === null ? null : instanceAt(context, owner, entry.vm);
-    const isUnreachable = instance?.unserved === true || instance?.cutOff !== undefined;
-    const able = isUnreachable ? (planVmOf(context, entry, newest, true).only ?? context.nodes) : [];
-    if (able.some((node) => node !== owner && !isFenced(context, node)))
-      entry.unreachableSinceUs ??= context.nowUs;
-    else if (entry.unreachableSinceUs !== undefined) entry.unreachableSinceUs = undefined;
+    if (instance?.unserved !== true && instance?.cutOff === undefined) {
+      if (entry.unreachable !== undefined) entry.unreachable = undefined;
+      continue;
+    }
+    const able = planVmOf(context, entry, newest, true).only ?? context.nodes;
+    const { sinceUs = null, wasCommon = false } = entry.unreachable ?? {};
+    entry.unreachable = able.some((node) => node !== owner && isConnected(context, node))
+      ? { sinceUs: sinceUs ?? context.nowUs, wasCommon }
+      : { sinceUs: null, wasCommon: true };
   }
 }
 
-/** Whether the VM's bridge may still return before its guest is shut down for a move. */
-export function waitsForBridge(context: RelocatorContext, entry: VmEntry, record: VmRecord): boolean {
+/**
+ * A host that has a carrier again may still reach nobody. Of two hosts, each lacks ring 0 for as long as the other
+ * does.
+ */
+function isConnected(context: RelocatorContext, node: NodeId): boolean {
+  return !isFenced(context, node) && (context.nodes.length === 2 || !isWithoutRingZero(context, node));
+}
+
+/** Whether the VM's bridge may still return, or turn out to be lost for all, before the VM leaves it. */
+export function waitsForBridge(
+  context: RelocatorContext,
+  entry: VmEntry,
+  record: VmRecord,
+  isLive: boolean,
+): boolean {
   const { config } = context.state;
-  const sinceUs = entry.unreachableSinceUs ?? context.nowUs;
-  return waitsUntil(context, sinceUs + relocateAfterUs(config, record) - config.tokenUs);
+  const { sinceUs = null, wasCommon = false } = entry.unreachable ?? {};
+  if (sinceUs === null) return true;
+  if (!isLive || wasCommon) return waitsUntil(context, sinceUs + relocateAfterUs(config, record));
+  return isWithoutRingZero(context, config.node) && waitsUntil(context, sinceUs + REPORTS_APART_US);
 }
 
 /** Whether the VM has waited for long enough on a host without ring 0. */
 export function isOverdue(context: RelocatorContext, entry: VmEntry, record: VmRecord): boolean {
-  const { vm, unreachableSinceUs, state } = entry;
-  if (unreachableSinceUs === undefined || state.owner === null) return false;
+  const { vm, state } = entry;
+  const sinceUs = entry.unreachable?.sinceUs ?? null;
+  if (sinceUs === null || state.owner === null) return false;
   if (!isWithoutRingZero(context, state.owner) || !isGated(record) || record.unprotected !== undefined)
     return false;
   const { config, blocked } = context.state;
   const isUnserved = instanceAt(context, state.owner, vm)?.unserved === true;
-  const waitUs = relocateAfterUs(config, record) - (isUnserved ? STORAGE_NOTICE_US : config.tokenUs);
+  const waitUs = relocateAfterUs(config, record) - (isUnserved ? STORAGE_NOTICE_US : 0);
   // A move saves the guest's memory or its unwritten data, which is worth as long a wait as a stalled storage.
   const isMoving = isIn(entry, "migrating", "restarting") || blocked[vm]?.code === "VM_MOVE_WAITS";
   const moveUs = isMoving && !isUnserved ? config.storagePatienceUs : 0;
-  return !waitsUntil(context, unreachableSinceUs + Math.max(waitUs, moveUs, REPORTS_APART_US));
+  return !waitsUntil(context, sinceUs + Math.max(waitUs, moveUs, REPORTS_APART_US));
 }
 
 export function isWithoutRingZero(context: RelocatorContext, node: NodeId): boolean {

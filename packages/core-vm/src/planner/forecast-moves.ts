@@ -25,7 +25,7 @@ export function forecastMoves(
   const context = forecastContext(supposed, nowUs);
   for (const entry of Object.values(context.masterState.table)) {
     entry.retryAtUs = Math.min(entry.retryAtUs, nowUs);
-    entry.unreachableSinceUs = -Infinity;
+    entry.unreachable = { sinceUs: -Infinity, wasCommon: false };
   }
   beginMoves(context);
   return context;

@@ -127,11 +127,7 @@ export const STAYING = guards({
   },
   "bridge-may-return": {
     rule: "A VM that has lost its bridge is shut down for a move only after `relocate_after`.",
-    edits: edit(
-      "packages/core-vm/src/master/unreachable.ts",
-      "return waitsUntil(context, sinceUs +",
-      "return waitsUntil(context, 0 * sinceUs +",
-    ),
+    edits: edit("packages/core-vm/src/master/unreachable.ts", "if (!isLive || wasCommon)", "if (wasCommon)"),
     breaks: "liveness",
     attempts: [seedsOf("ring-zero-network", 10)],
   },

@@ -86,6 +86,19 @@ describe("a host's networks", () => {
     expect(loss).toEqual({ used: ["br2"], cutOff: ["br2"], cutOffAs: { 8: ["br8"] } });
   });
 
+  it.each([
+    ["bridge", ["vmbr0"], ["vmbr0"]],
+    ["direct", ["vmbr0"], ["vmbr0"]],
+    ["bridge (openvswitch)", ["vmbr0"], []],
+    ["user", [], []],
+  ])(
+    "are watched for a NIC of the kind %s as %j, and lost with their carrier as %j",
+    (kind, used, cutOff) => {
+      const loss = networks().networks.lossFor([{ kind, source: "vmbr0" }], 2, [], ["vmbr0"]);
+      expect(loss).toMatchObject({ used, cutOff });
+    },
+  );
+
   it("are watched if any host has a VM on them and they carry no cluster address, until membership complies", () => {
     const watched: string[][] = [];
     const { vmLoop, networks: seen } = networks(watched);

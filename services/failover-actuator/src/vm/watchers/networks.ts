@@ -25,13 +25,17 @@ export interface NetworksOptions {
   logFailure(error: unknown): void;
 }
 
+const OPEN_VSWITCH = "bridge (openvswitch)";
+/** The kinds of NIC whose source is a device of the host. */
+const KINDS_ON_A_DEVICE = ["bridge", OPEN_VSWITCH, "direct"];
+
 /** Tracks which networks this host has lost and which VMs that affects, and chooses the ring for live migrations. */
 export class Networks {
   readonly #options: NetworksOptions;
   /** The input that was last sent to the host's core, as JSON. */
   #lastSent = "[[],{},null,[],false]";
   #peers: PeersMessage | null = null;
-  /** The bridges of VMs that have no carrier. They are looked for only while this host lacks ring 0. */
+  /** The bridges of VMs that have no carrier. They are looked for only while this host may lack ring 0. */
   #unplugged: readonly string[] = [];
   #isInspecting = false;
   /** For each host, the lowest ring that works in both directions. */
@@ -50,7 +54,7 @@ export class Networks {
       if (ring !== undefined) this.#rings.set(node, ring);
     }
     this.#peers = message;
-    if (lacksRingZero(message, config())) void this.#inspectCarriers();
+    if (lacksRingZero(message, config(), true)) void this.#inspectCarriers();
     else this.#unplugged = [];
     this.#tellHost(message);
     // The membership service of an earlier version does not report networks.
@@ -61,7 +65,8 @@ export class Networks {
   /** The host's core is notified only of changes. */
   #tellHost(message: PeersMessage): void {
     const { vmLoop, config } = this.#options;
-    const withoutRingZero = lacksRingZero(message, config());
+    const isUnplugged = this.#unplugged.some((device) => vmLoop.host.network.used.includes(device));
+    const withoutRingZero = lacksRingZero(message, config(), isUnplugged);
     const lost = (message.networks ?? []).filter(
       (each) => largerPartition(each, vmLoop.host.config.node) !== null,
     );
@@ -141,9 +146,11 @@ export class Networks {
     const bridgesAt = (these: typeof nics, at: NodeId) => [
       ...new Set(these.flatMap((nic) => bridgeAt(nic, at) ?? [])),
     ];
-    const bridged = nics.filter(({ kind }) => kind === "bridge");
+    const bridged = nics.filter(({ kind }) => KINDS_ON_A_DEVICE.includes(kind));
     const unreached = bridged.filter((nic) => {
-      if (unplugged.some((device) => device === bridgeAt(nic, node))) return true;
+      // The device of an Open vSwitch bridge is often down while the bridge forwards.
+      if (nic.kind !== OPEN_VSWITCH && unplugged.some((device) => device === bridgeAt(nic, node)))
+        return true;
       const seen = lost.find(({ device }) => device === bridgeAt(nic, node));
       return seen !== undefined && (nic.network === undefined || this.#isLostFor(nic.network, node, seen));
     });
