@@ -55,7 +55,8 @@ async function main() {
     const twins = args.includes("--twins");
     await setup({
       hosts: emulated || twins,
-      trixie: twins,
+      trixie: twins && name === "soak",
+      database: twins && name === "bench:vms",
       emulated,
       vms: vms || emulated || args.some((arg) => /^--vms(=|$)/.test(arg)),
       browser: name === "bench:console",

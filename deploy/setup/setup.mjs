@@ -3,12 +3,14 @@
 import { mkdirSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { ensureDatabaseGuest } from "./steps/database-guest.mjs";
 import { checkDebian, ensureDebianPackages } from "./steps/debian.mjs";
 import {
   ansiblePackages,
   browserPackages,
   cephPackages,
   containerPackages,
+  databasePackages,
   debianPackages,
   emulatedHostPackages,
   firmwarePackages,
@@ -40,12 +42,13 @@ export const root = dirname(dirname(dirname(realpathSync(fileURLToPath(import.me
  * - `hosts`: the Debian 12 system from which tests boot whole hosts, and Quorate's package; `trixie` adds Debian 13
  * - `variants`: with `hosts`, Debian configured like Ubuntu, like Enterprise Linux and with Pacemaker, and the RPM
  * - `emulated`: with `hosts` and `vms`, the image from which tests boot hosts with their own kernel
+ * - `database`: with `hosts`, a Debian guest with PostgreSQL, and its client
  * - `containers`, `browser`, `ceph`, `ansible`: what the tests of containers, the console, Ceph and the role need
  * - `alerts`: promtool, which checks the alert rules
  * - `scripts`: the tools that check shell scripts and Perl files
  * - `packaging`: the tools that build Quorate's packages
  * `onlyBuild` skips the base list of Debian packages, which building and packaging do not need.
- * @param {{ vms?: boolean, hosts?: boolean, trixie?: boolean, variants?: boolean, emulated?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, ansible?: boolean, alerts?: boolean, scripts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
+ * @param {{ vms?: boolean, hosts?: boolean, trixie?: boolean, variants?: boolean, emulated?: boolean, database?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, ansible?: boolean, alerts?: boolean, scripts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
  */
 export async function setup({
   vms = false,
@@ -53,6 +56,7 @@ export async function setup({
   trixie = false,
   variants = false,
   emulated = false,
+  database = false,
   containers = false,
   browser = false,
   firmware = false,
@@ -78,6 +82,7 @@ export async function setup({
     ...(hosts ? hostPackages : []),
     ...(trixie ? twinPackages : []),
     ...(emulated ? emulatedHostPackages : []),
+    ...(database ? databasePackages : []),
     ...(containers ? containerPackages : []),
   ]);
   if (packages.size > 0) await ensureDebianPackages([...packages]);
@@ -91,6 +96,7 @@ export async function setup({
     const ends = await Promise.allSettled([
       ensureWorkspace({ hosts, variants }),
       hosts && ensureSystems({ trixie, variants, emulated }),
+      database && ensureDatabaseGuest(root),
       containers && ensureImageBases(root),
     ]);
     for (const end of ends) if (end.status === "rejected") throw end.reason;

@@ -113,6 +113,18 @@ export const hostPackages = [
 /** The packages for the twin test, which runs on Debian 13 hosts. */
 export const twinPackages = [{ name: "gcc", why: "compiles the guest of the twin test" }];
 
+/** The packages for the benchmark with twins. */
+export const databasePackages = [
+  { name: "e2fsprogs", why: "makes the guests' root file system" },
+  { name: "postgresql-client", why: "psql: commits rows to the guests" },
+];
+
+/** What its guest has in addition to a minimal Debian 12. The agent sets the clock with hwclock, from util-linux-extra. */
+export const databaseGuestPackages = [
+  ...[guestKernelPackage, "tiny-initramfs", "systemd-sysv", "iproute2"],
+  ...["postgresql", "qemu-guest-agent", "util-linux-extra"],
+];
+
 /** The packages for the test of deploy/ansible. */
 export const ansiblePackages = [{ name: "ansible-core", why: "runs the role against whole Debian hosts" }];
 

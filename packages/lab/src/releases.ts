@@ -6,6 +6,7 @@ import { hostDir } from "./host.ts";
 import type { Lab } from "./lab.ts";
 import { ROOT } from "./paths.ts";
 import type { LabPlan } from "./plan.ts";
+import type { ShellHost } from "./test-bed.ts";
 
 export const RELEASES = ["998cd12", "7f31c106", "5d979295", "7fccb395"] as const;
 export type Release = (typeof RELEASES)[number];
@@ -56,6 +57,12 @@ export async function install(lab: Lab, id: number, version: Release | "checkout
   }
   rmSync(staging, { recursive: true });
   await lab.signalNamed(id, "supervisor", "SIGKILL");
+}
+
+/** Replaces the programs on Debian hosts that have this checkout's package, and do not run it yet. */
+export async function installOnDebian(hosts: readonly ShellHost[], release: Release): Promise<void> {
+  const input = execFileSync("xzcat", [releaseFile(release, "program.tar.xz")], { maxBuffer: 1e9 });
+  for (const host of hosts) await host.run("tar -x -C /usr/lib/quorate", { input });
 }
 
 function unpack(release: Release, directory: string): void {

@@ -21,18 +21,20 @@ type BenchPlan<Bench> = {
   within: (name: string, plan: LabPlan, body: (bench: Bench) => Promise<void>) => Promise<void>;
 };
 
-type BenchOptions = { only?: string[]; n?: number; fresh?: boolean; table?: boolean };
+export type BenchOptions = { only?: string[]; n?: number; fresh?: boolean; table?: boolean };
+
+export function benchCommand(command: string, series: readonly { name: string }[]): Command {
+  return new Command(command)
+    .option("--only <names...>", `of ${series.map(({ name }) => name).join(", ")}`)
+    .option("--n <samples>", "so many samples of each, instead of the usual number", wholeNumber)
+    .option("--fresh", "forget the samples of the chosen series first")
+    .option("--table", "print what there is, measure nothing");
+}
 
 /** Returns the exit code, which is 1 if a target is missed. */
 export async function runBench<Bench>(plan: BenchPlan<Bench>): Promise<number> {
   const { series } = plan;
-  const program = new Command(plan.name).description(plan.description);
-  program.option("--only <names...>", `of ${series.map(({ name }) => name).join(", ")}`);
-  program.option("--n <samples>", "so many samples of each, instead of the usual number", wholeNumber);
-  program.option("--fresh", "forget the samples of the chosen series first");
-  program.option("--table", "print what there is, measure nothing");
-  program.parse();
-  const options = program.opts<BenchOptions>();
+  const options = benchCommand(plan.name, series).description(plan.description).parse().opts<BenchOptions>();
   const chosen = selectByName(options.only, series, "series");
   const file = `${plan.name.replace(":", "-")}.json`;
   const results = Results.open(join(ROOT, ".lab", file), buildDigest());
@@ -63,15 +65,17 @@ async function measure<Bench>(
         const round = results.of(series.name).length;
         const sample = await series.take(bench, round);
         results.add(series.name, sample);
-        process.stderr.write(`${series.name} ${round + 1}/${wanted} ${sampleText(series, sample)}\n`);
+        process.stderr.write(
+          `${series.name} ${round + 1}/${wanted} ${sampleText(sample, series.topology.tokenMs)}\n`,
+        );
       }
     });
   }
 }
 
-function sampleText<Bench>(series: Series<Bench>, sample: Sample): string {
+export function sampleText(sample: Sample, tokenMs: number): string {
   const values = Object.entries(sample.values).map(([name, value]) => `${name} ${value}`);
-  const stallNote = stallText(sample, series.topology.tokenMs);
+  const stallNote = stallText(sample, tokenMs);
   const shown = [values.join(", "), ...(stallNote === "" ? [] : [`SET ASIDE: ${stallNote}`])].join("; ");
   return `${sample.label}: ${shown}`;
 }

@@ -51,7 +51,7 @@ function verdict(
 }
 
 /** The verdict when the computer stalled during more than half of the samples. */
-const NOT_MEASURED = "NOT MEASURED";
+export const NOT_MEASURED = "NOT MEASURED";
 
 /** The observer probes every 5 ms, so a silence that is longer by less than that has lost no answer. */
 const PROBE_INTERVAL_MS = 5;

@@ -40,6 +40,8 @@ export type DebianHostsPlan = {
   later?: readonly BedNode[];
   /** The number of guests that have a disk on the storage host (storage-host.ts). The default is 0. */
   guests?: number;
+  /** The size of those disks. The default suits the lab's own guests. */
+  diskBytes?: number;
 };
 
 export class DebianHosts {
@@ -88,7 +90,13 @@ export class DebianHosts {
     const bed = new DebianHosts([holder, client], network, hosts);
     try {
       if (record.guests > 0)
-        record.storage = await startStorage(record, holder.pid, network.place.runDir, DIE_WITH_PARENT);
+        record.storage = await startStorage(
+          record,
+          holder.pid,
+          network.place.runDir,
+          DIE_WITH_PARENT,
+          plan.diskBytes,
+        );
       await Promise.all(hosts.slice(0, LAB_NODES.length).map((host) => host.boot()));
     } catch (error) {
       await bed.stop();

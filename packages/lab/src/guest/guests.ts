@@ -33,7 +33,15 @@ const UNUSED_FEATURES = [
  * On the machine type "pc", evaluating ACPI's interrupt routing takes a tenth of the boot's CPU time. The guest uses
  * the routing that the BIOS has set up instead, which excludes MSI.
  */
-const BIOS_INTERRUPTS = "pci=noacpi,nomsi";
+export const BIOS_INTERRUPTS = "pci=noacpi,nomsi";
+
+/** The kernel options that shorten a guest's boot. */
+export const FAST_BOOT = [
+  ...["console=ttyS0", "quiet", "panic=1", "nokaslr", "mitigations=off", "no_timer_check"],
+  ...["tsc=reliable", "i8042.nopnp", "i8042.noaux", "i8042.nokbd", "cryptomgr.notests"],
+  ...UNUSED_FEATURES,
+  `initcall_blacklist=${UNUSED_INITCALLS.join(",")}`,
+];
 
 /** Paths in a lab host (assets/init.sh). */
 const IMAGE_DIRECTORY = "/var/lib/quorate-guests";
@@ -85,15 +93,8 @@ export function vmsSection(count: number, relocateAfterMs: number | undefined): 
 
 /** The guest's kernel command line: its identity, and options that shorten the boot. */
 export function kernelArguments({ name, address }: Guest): string {
-  const kernelArgs = ["console=ttyS0", "quiet", "panic=1", "nokaslr", "mitigations=off", "no_timer_check"];
-  kernelArgs.push("tsc=reliable", "i8042.nopnp", "i8042.noaux", "i8042.nokbd", "cryptomgr.notests");
-  kernelArgs.push(...UNUSED_FEATURES, `initcall_blacklist=${UNUSED_INITCALLS.join(",")}`);
-  kernelArgs.push(
-    `quorate.name=${name}`,
-    `quorate.address=${address}/24`,
-    `quorate.write_ms=${WRITE_EVERY_MS}`,
-  );
-  return kernelArgs.join(" ");
+  const own = [`quorate.name=${name}`, `quorate.address=${address}/24`, `quorate.write_ms=${WRITE_EVERY_MS}`];
+  return [...FAST_BOOT, ...own].join(" ");
 }
 
 /** An ordinary definition for `quorate vm define`, with nothing specific to Quorate in it. */

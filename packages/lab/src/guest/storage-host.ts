@@ -23,6 +23,7 @@ export async function startStorage(
   switchPid: number,
   runDir: string,
   prefix: readonly string[] = [],
+  diskBytes = DISK_BYTES,
 ): Promise<StorageRecord> {
   const directory = storageDirectory(record);
   mkdirSync(directory, { recursive: true });
@@ -40,7 +41,7 @@ export async function startStorage(
       LAB_ASSETS: ASSETS,
       LAB_STORAGE_DIR: directory,
       LAB_STORAGE_ADDRESS: STORAGE_ADDRESS,
-      LAB_STORAGE_BYTES: String(DISK_BYTES),
+      LAB_STORAGE_BYTES: String(diskBytes),
     },
   });
   child.unref();

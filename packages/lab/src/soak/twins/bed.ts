@@ -1,11 +1,10 @@
 /** The hosts of the twin test, all with stock Debian 13: a cluster of three, and two on which Quorate is not installed. */
-import { execFileSync } from "node:child_process";
 import { QuorateError } from "@quorate/contracts";
 import { LAB_NODES } from "../../configuration.ts";
 import { type DebianHost, SHARED_DIRECTORY } from "../../debian/debian-host.ts";
 import { DebianHosts } from "../../debian/debian-hosts.ts";
 import { ROOT } from "../../paths.ts";
-import { type Release, releaseFile } from "../../releases.ts";
+import { installOnDebian, type Release } from "../../releases.ts";
 import { pick } from "../steps.ts";
 import { wordsOf } from "./facts.ts";
 import { compileGuest } from "./guest.ts";
@@ -53,10 +52,7 @@ export async function startTwinBed(release: Release | null, tokenMs: number): Pr
     await requireEveryCommand(first);
     await Promise.all([hosts.follow("install", cluster), ...plain.map((host) => host.boot())]);
     await Promise.all(hosts.hosts.map((host) => host.run(PREPARE_HOST)));
-    if (release !== null) {
-      const input = execFileSync("xzcat", [releaseFile(release, "program.tar.xz")], { maxBuffer: 1e9 });
-      for (const host of cluster) await host.run("tar -x -C /usr/lib/quorate", { input });
-    }
+    if (release !== null) await installOnDebian(cluster, release);
     const addresses = cluster.map(({ address }) => address).join(" ");
     await first.run(`quorate up ${addresses} --token ${tokenMs} --yes${CONFIGURE}`, { timeoutMs: 300_000 });
   } catch (error) {
