@@ -56,6 +56,17 @@ describe("a VM with a lease grace", () => {
     expect(reported(bench)?.copies).toMatchObject([{ state: "paused", confirmed: false }]);
   });
 
+  it("is not reported as lapsed for a VM that has already ended", () => {
+    const bench = running();
+    bench.copies = [];
+    bench.input({ kind: "changed" });
+    bench.run(2 * SECOND_US);
+    bench.assign([run()]);
+    bench.run(2 * SECOND_US, "none");
+    expect(bench.state.vms["a"]?.instance).toBeNull();
+    expect(bench.reasons).not.toContain("VM_LEASE_LAPSED");
+  });
+
   it.each([
     [GRACE, 1],
     [undefined, null],

@@ -53,7 +53,8 @@ function reviewRunningOn(context: VmContext, facts: VmFacts, verdict: "yes" | "n
   const mayStay = mayRunOn(context, facts);
   if (mayStay && verdict !== "yes") return wakeAt(context, gateEndUs(facts));
   if (mayStay) Object.assign(facts, { confirmed: facts.runsOnUnder, wasOut: false });
-  else context.recordReason("VM_LEASE_LAPSED", `${vm}: ${whyNoLease(context.state)}.`, { vm });
+  else if (facts.instance !== null || facts.record?.released === null)
+    context.recordReason("VM_LEASE_LAPSED", `${vm}: ${whyNoLease(context.state)}.`, { vm });
   facts.runsOnUnder = null;
 }
 
