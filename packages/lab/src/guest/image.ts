@@ -34,6 +34,12 @@ export const INITRD_FILE = "initrd";
 /** The wrapper script that replaces the QEMU binary. */
 export const EMULATOR_FILE = "guest-emulator.sh";
 
+/** Installs that wrapper, which it reads from its input, on a stock host. */
+export const WRAP_QEMU = `
+qemu=/var/lib/quorate-guests/qemu; program=/usr/bin/qemu-system-x86_64
+mkdir -p $qemu/bin; ln -s /usr/share /usr/lib $qemu; mv $program $qemu/bin
+cat > $program; chmod 755 $program`;
+
 /** Throws TOOL_MISSING with everything that this computer lacks to run guests. */
 export function requireGuestTools(root: string): void {
   const directories = [...(process.env["PATH"] ?? "").split(":"), "/usr/sbin", "/sbin"];

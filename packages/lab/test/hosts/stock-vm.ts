@@ -3,17 +3,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { DebianHost } from "../../src/debian/debian-host.ts";
 import { type Guest, kernelArguments, STORAGE_ADDRESS } from "../../src/guest/guests.ts";
-import { buildGuestImage, EMULATOR_FILE, INITRD_FILE, KERNEL_FILE } from "../../src/guest/image.ts";
+import {
+  buildGuestImage,
+  EMULATOR_FILE,
+  INITRD_FILE,
+  KERNEL_FILE,
+  WRAP_QEMU,
+} from "../../src/guest/image.ts";
 import { ROOT } from "../stand-in-plan.ts";
 
 /** libvirt's directory for boot files. */
 const BOOT_DIRECTORY = "/var/lib/libvirt/boot";
-
-/** Installs the same QEMU wrapper as on lab hosts. assets/guest-emulator.sh explains why. */
-const EMULATOR_IN_PLACE = `
-qemu=/var/lib/quorate-guests/qemu; program=/usr/bin/qemu-system-x86_64
-mkdir -p $qemu/bin; ln -s /usr/share /usr/lib $qemu; mv $program $qemu/bin
-cat > $program; chmod 755 $program`;
 
 /** Copies the guests' boot files to these hosts. */
 export async function copyGuestImage(hosts: readonly DebianHost[]): Promise<void> {
@@ -25,7 +25,7 @@ export async function copyGuestImage(hosts: readonly DebianHost[]): Promise<void
       for (const host of hosts) await host.run(`cat > ${BOOT_DIRECTORY}/${file}`, { input });
     }
     const input = readFileSync(join(directory, EMULATOR_FILE));
-    for (const host of hosts) await host.run(EMULATOR_IN_PLACE, { input });
+    for (const host of hosts) await host.run(WRAP_QEMU, { input });
   } finally {
     rmSync(directory, { recursive: true });
   }

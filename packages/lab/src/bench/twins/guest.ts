@@ -5,6 +5,7 @@ import { command } from "../../command.ts";
 import type { DebianHosts } from "../../debian/debian-hosts.ts";
 import { devicesXml, nbdDiskXml } from "../../guest/devices-xml.ts";
 import { BIOS_INTERRUPTS, FAST_BOOT, type Guest, guestOf, STORAGE_ADDRESS } from "../../guest/guests.ts";
+import { WRAP_QEMU } from "../../guest/image.ts";
 import { diskPath } from "../../guest/storage-host.ts";
 import { ASSETS, ROOT } from "../../paths.ts";
 
@@ -20,12 +21,6 @@ const BOOT_DIRECTORY = "/var/lib/libvirt/boot";
  * and storage at a chance moment, and the twins' waits would then differ by seconds for no reason.
  */
 const NO_BACKGROUND_WRITES = "rootflags=commit=86400 sysctl.vm.dirty_writeback_centisecs=0";
-
-/** assets/guest-emulator.sh explains why a guest that is migrated needs this wrapper. */
-const WRAP_QEMU = `
-qemu=/var/lib/quorate-guests/qemu; program=/usr/bin/qemu-system-x86_64
-mkdir -p $qemu/bin; ln -s /usr/share /usr/lib $qemu; mv $program $qemu/bin
-cat > $program; chmod 755 $program`;
 
 export function diskBytes(): number {
   return statSync(ROOT_DISK).size;
