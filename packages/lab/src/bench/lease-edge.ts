@@ -3,9 +3,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Sample } from "./results.ts";
 import type { VmBench } from "./vm-bench.ts";
 
-/** The gates then close 3.4 s after the last heartbeat. A host needs a second more to be readmitted. */
+/** The gates then close 3.4 s after the last heartbeat. A host needs almost two seconds to be readmitted. */
 export const EDGE_RELOCATE_AFTER_MS = 4000;
-const [SHORTEST_MS, LONGEST_MS] = [1800, 4800];
+const [SHORTEST_MS, LONGEST_MS] = [1100, 4800];
 /** Multiples of this ratio spread any number of samples evenly. */
 const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
 
