@@ -96,6 +96,7 @@ describe("the whole cluster under faults", () => {
     [1_402_960, "a restarted master does not readmit a host that its predecessor told to keep a VM"],
     [1_501_404, "a VM whose host is removed during a restore waits for a command"],
     [1_700_562, "a version that was lost before the quorum-evaluator stored it may be used again"],
+    [5_200_526, "an edit does not undo one that was stored just before the failover-actuator restarted"],
   ])("default seed %i: %s", (seed) => mustHold({ seed }));
 
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {

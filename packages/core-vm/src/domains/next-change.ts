@@ -39,7 +39,9 @@ function towardsPersistent(context: DomainsContext, domain: Domain, goal: Goal<"
   if (listed !== null && listed.name !== vm) return { kind: "rename", from: listed.name };
   const serial = goal.stored.serial ?? baseline?.serial ?? 0;
   const followsEdit = domain.editedAtUs !== null && serial === baseline?.serial;
-  const define = { kind: "define", definition, serial, followsEdit } as const;
+  // Until the records are read, the definition may be older than the baseline. An edit of it must then be refused.
+  const isOfUnknownAge = goal.stored.serial === null && baseline?.definition !== definition;
+  const define = { kind: "define", definition, serial: isOfUnknownAge ? 0 : serial, followsEdit } as const;
   if (listed?.definition === undefined) return afterUndefine(context, domain) ?? { ...define, seen: null };
   // The VM has arrived by a migration, or was reverted.
   if (listed.hasSavedState && goal.process !== "none")

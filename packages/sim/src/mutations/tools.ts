@@ -107,6 +107,11 @@ export const TOOL_GUARDS = guards({
     edits: edit(NEXT, "isOvertaken ? null : baseline.serial", "stored.serial"),
     attempts: EDITS,
   },
+  "unread-definition-has-no-serial": {
+    rule: "So is an edit of a definition that was written before the records were read.",
+    edits: edit(NEXT, "isOfUnknownAge ? 0 : serial", "serial"),
+    attempts: [defaultSeed(5_200_526)],
+  },
   "edit-outlasts-an-outage": {
     rule: "An edit that cannot be committed is tried again for 10 s.",
     edits: edit(OUTCOMES, "nowUs < domain.refusedAtUs + EDIT_LIMIT_US", "false"),
