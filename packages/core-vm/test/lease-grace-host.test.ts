@@ -39,7 +39,10 @@ describe("a VM with a lease grace", () => {
     bench.run(20 * SECOND_US);
     expect(disturbances(bench)).toEqual([]);
     expect(reported(bench)?.copies).toMatchObject([{ state: "running", confirmed: true }]);
-    expect(bench.reasons.filter((code) => /RUNS_ON|LAPSED|GATE_LATE/.test(code))).toEqual(["VM_RUNS_ON"]);
+    expect(bench.reasons.filter((code) => /RUNS_ON|VM_LEASE|GATE_LATE/.test(code))).toEqual([
+      "VM_RUNS_ON",
+      "VM_LEASE_REGAINED",
+    ]);
   });
 
   it("has its tables checked meanwhile, as a renewal would", () => {

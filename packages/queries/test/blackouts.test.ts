@@ -209,7 +209,6 @@ describe("the journals of release 5d979295", () => {
         ["VM_ENDED", "vm1"],
         ["VM_ENDED", "vm3"],
         ["no-carrier", "vm1,vm2,vm3"],
-        ["no-carrier", ""],
         ["process-killed", ""],
       ]);
     }

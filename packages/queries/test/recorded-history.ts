@@ -8,11 +8,14 @@ import { gunzipSync } from "node:zlib";
 import type { Decision } from "@quorate/contracts";
 import { asJournal, type Journal, type PeerLog, type TimeSpan, whyFrom } from "../src/index.ts";
 
-const { hosts } = JSON.parse(
-  gunzipSync(readFileSync(new URL("history-5d979295.gz", import.meta.url))).toString(),
-) as {
-  hosts: { node: number; decisions: Decision[] }[];
-};
+type Recorded = { node: number; decisions: Decision[] }[];
+
+export function readHistory(file: string): Recorded {
+  const text = gunzipSync(readFileSync(new URL(file, import.meta.url))).toString();
+  return (JSON.parse(text) as { hosts: Recorded }).hosts;
+}
+
+const RELEASED = readHistory("history-5d979295.gz");
 
 export const recordedAt = (time: string) => Date.parse(`2026-12-29T${time}Z`);
 
@@ -25,7 +28,7 @@ export const MOMENTS = {
 };
 
 /** The journals of these hosts as they were at that moment. */
-export function recordedUntil(nowMs: number, nodes = [2, 4, 8]): Journal[] {
+export function recordedUntil(nowMs: number, nodes = [2, 4, 8], hosts = RELEASED): Journal[] {
   return nodes.map((node) => {
     const all = hosts.find((host) => host.node === node)?.decisions ?? [];
     return asJournal({ node, decisions: all.filter(({ wallMs }) => wallMs <= nowMs), problem: null });

@@ -40,6 +40,11 @@ export const VM_DECISIONS = {
     rule: "On a host without a quorum a VM runs on until shortly before its relocate_after ends, because no other host may start it before.",
     otherwise: "With relocate_after 0, the VM would have been cut off and paused at once.",
   },
+  VM_LEASE_REGAINED: {
+    weight: "notable",
+    rule: "A VM that ran on without a quorum is not paused if its host is back in the cluster before the VM's gate closes.",
+    otherwise: "If the host had been away for longer, the VM would have been cut off and paused.",
+  },
   VM_NO_LEASE_GRACE: {
     weight: "notable",
     rule: "VMs outlast their host's lease only if every listed host has reported a version that waits for them, because any host may become master.",

@@ -52,9 +52,15 @@ function reviewRunningOn(context: VmContext, facts: VmFacts, verdict: "yes" | "n
   const { vm } = facts;
   const mayStay = mayRunOn(context, facts);
   if (mayStay && verdict !== "yes") return wakeAt(context, gateEndUs(facts));
-  if (mayStay) Object.assign(facts, { confirmed: facts.runsOnUnder, wasOut: false });
-  else if (facts.instance !== null || facts.record?.released === null)
-    context.recordReason("VM_LEASE_LAPSED", `${vm}: ${whyNoLease(context.state)}.`, { vm });
+  if (mayStay) {
+    Object.assign(facts, { confirmed: facts.runsOnUnder, wasOut: false });
+    // A restarted process adopts open gates in the same way, without having lacked a lease.
+    if (context.state.withoutLeaseAtUs !== undefined)
+      context.recordReason("VM_LEASE_REGAINED", `${vm} was not cut off: this host has a lease again.`, {
+        vm,
+      });
+  } else if (facts.instance !== null || facts.record?.released === null)
+    context.recordReason("VM_LEASE_LAPSED", `${vm} is cut off: ${whyNoLease(context.state)}.`, { vm });
   facts.runsOnUnder = null;
 }
 

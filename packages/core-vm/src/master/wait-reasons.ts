@@ -1,4 +1,10 @@
-import { type NodeId, quotedForShell, type ReasonCode, type VmId } from "@quorate/contracts";
+import {
+  LONGEST_VM_LEASE_US,
+  type NodeId,
+  quotedForShell,
+  type ReasonCode,
+  type VmId,
+} from "@quorate/contracts";
 import { hasUnprotected, unprotectedOn } from "./unprotected-marks.ts";
 import { isDesiredRead, waitsForDesired } from "./desired-holds.ts";
 import { awaitedHosts, waitForHost } from "./relocate-after.ts";
@@ -114,7 +120,7 @@ function waitForGrace(context: RelocatorContext, vm: VmId, holders: readonly Nod
   if (isRunningThere && waitForHost(context, stored.node, stored.record)) return;
   const [node] = holders;
   if (node === undefined) return;
-  const message = `${vm} waits: node ${node} is unreachable, and its VMs may still run there for a few seconds.`;
+  const message = `${vm} waits for as long as VMs could still run on node ${node}: at most ${LONGEST_VM_LEASE_US / 1e6} s, even if that host is off.`;
   block(context, vm, "VM_OWNER_NOT_FENCED", message, node);
 }
 

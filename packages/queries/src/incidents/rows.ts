@@ -160,6 +160,7 @@ const CONSEQUENCES = codes(
   "VM_START_QUEUED",
   "VM_STARTED",
   "VM_REACHABLE",
+  "VM_LEASE_REGAINED",
   "VM_BOOTING",
   "VM_READY",
   "VM_RECOGNISED",
@@ -186,7 +187,14 @@ const OBSTACLES = codes(
   "VM_FAILED",
   "VM_MOVE_FAILED",
 );
-const RECOVERIES = codes("VM_REACHABLE", "VM_READY", "VM_PAUSED", "STORAGE_BACK", "DISKS_REPLICATED");
+const RECOVERIES = codes(
+  "VM_REACHABLE",
+  "VM_LEASE_REGAINED",
+  "VM_READY",
+  "VM_PAUSED",
+  "STORAGE_BACK",
+  "DISKS_REPLICATED",
+);
 
 /** A host that returns may carry these out days after the decision that is the real cause. */
 const REMOVALS = codes("VM_DESTROYED", "VM_DEFINITION_TAKEN_OVER", "COPY_REMOVED");
@@ -216,7 +224,7 @@ export function isLastStep(row: JournalRow): boolean {
   return isRecovery(row) || LAST_STEPS.has(row.code);
 }
 
-const HOST_LOSSES = codes("VM_LEASE_LAPSED", "VM_OWNER_NOT_FENCED", "VM_WAITS_FOR_HOST");
+const HOST_LOSSES = codes("VM_RUNS_ON", "VM_LEASE_LAPSED", "VM_OWNER_NOT_FENCED", "VM_WAITS_FOR_HOST");
 
 /** The first that is recorded about a VM whose host is lost. */
 export function isHostLoss({ code }: JournalRow): boolean {

@@ -118,7 +118,10 @@ export class Sorter {
 
   #openAt(row: JournalRow): Progress | undefined {
     const open = this.#ofHosts;
-    return open !== undefined && timeOf(row) - open.lastMs < QUIET_MS ? open : undefined;
+    if (open === undefined || timeOf(row) - open.lastMs < QUIET_MS) return open;
+    // Hosts that have all lost each other record nothing until the network is back.
+    const isAllLost = this.#roles.size > 0 && this.#roles.values().every((role) => role === "suspended");
+    return open.group.kind === "loss" && isAllLost ? open : undefined;
   }
 
   #forHostRow(row: JournalRow): Group {

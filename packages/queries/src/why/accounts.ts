@@ -7,7 +7,7 @@ import { asRows, inOrder, type JournalRow } from "@quorate/journal-file";
 import { incidentsOf } from "../incidents/incidents.ts";
 import { durationUs, numberFact, peerOf } from "../incidents/rows.ts";
 import { adviceFor } from "./advice.ts";
-import type { Cause } from "./cause.ts";
+import { ALL_CUT_OFF, type Cause } from "./cause.ts";
 import { type Explanation, explain } from "./explain.ts";
 import type { HostExplanation } from "./schema.ts";
 import { headlineOf, INCIDENT_FROM, REPORTED_FROM, type Severities, severitiesOf } from "./headlines.ts";
@@ -39,7 +39,7 @@ const SAME_INCIDENT_MS = 15 * 60_000;
 
 /** Returns the other hosts that the cause is about. */
 export function hostsInvolved({ cause, decision }: Explanation): NodeId[] {
-  if (cause === null || !REMOTE_CAUSES.includes(cause.kind)) return [];
+  if (cause === null || !REMOTE_CAUSES.includes(cause.kind) || cause.phrase === ALL_CUT_OFF) return [];
   const nodes = cause.rows.map((row) => numberFact(row, "releasedBy") ?? peerOf(row));
   return [...new Set(nodes)]
     .filter((node) => node !== null)
@@ -114,9 +114,8 @@ function firstHeadlineSince(
 /** Returns the cause without the asking host's guesses, once every host involved has given its account. */
 function certainPhrase(cause: Cause, accounts: readonly HostExplanation[]): string {
   if (accounts.length === 0) return cause.phrase;
-  if (cause.kind === "cut-off" && accounts.every((account) => account.cause?.kind === "cut-off")) {
-    return "all hosts lost contact with each other: the network between them was down (a switch, or its power)";
-  }
+  if (cause.kind === "cut-off" && accounts.every((account) => account.cause?.kind === "cut-off"))
+    return ALL_CUT_OFF;
   return accounts.every(({ sentence }) => sentence !== null) ? (cause.sure ?? cause.phrase) : cause.phrase;
 }
 

@@ -11,6 +11,9 @@ export interface Cause {
   rows: JournalRow[];
 }
 
+export const ALL_CUT_OFF =
+  "all hosts lost contact with each other: the network between them was down (a switch, or its power)";
+
 /** A cause may be recorded up to this long after its effect, because a frozen process is the last to notice. */
 export const NOTICED_LATE_US = 1_500_000;
 

@@ -16,7 +16,15 @@ import {
 } from "./local-causes.ts";
 import { allPeersLost, oldMasterCause, lostPeersCause, peerCause } from "./peer-causes.ts";
 import { clock } from "./phrases.ts";
-import { around, isFirstOfBoot, isSameBoot, masterBefore, roleAfter, CAUSE_US } from "./rows.ts";
+import {
+  around,
+  isFirstOfBoot,
+  isSameBoot,
+  masterBefore,
+  roleAfter,
+  runningOnBefore,
+  CAUSE_US,
+} from "./rows.ts";
 
 /** In these the master names the lost host for which a VM waits. */
 export const WAITS_FOR_LOST_HOST: readonly ReasonCode[] = ["VM_OWNER_NOT_FENCED", "VM_WAITS_FOR_HOST"];
@@ -65,7 +73,9 @@ export function causeOf(rows: readonly JournalRow[], headline: JournalRow): Caus
   if (headline.event === "quorum.quorum_changed" || headline.code === "MASTERSHIP_OVER") {
     return own() ?? lostPeersCause(near, headline);
   }
-  if (headline.code === "VM_LEASE_LAPSED") {
+  if (headline.code === "VM_LEASE_LAPSED" || headline.code === "VM_RUNS_ON") {
+    const start = runningOnBefore(rows, headline);
+    if (start !== undefined) return causeOf(rows, start);
     return own() ?? lostPeersCause(near, headline) ?? causeFromMessage(headline);
   }
   if (headline.event === "quorum.handover_started" || headline.event === "failover.ability_changed") {

@@ -92,6 +92,7 @@ function vmEventText(row: JournalRow): string | null {
   const vm = textFact(row, "vm");
   if (vm === null) return null;
   if (row.code === "VM_LEASE_LAPSED") return `${vm} was cut off on node ${row.node}, whose lease had ended`;
+  if (row.code === "VM_RUNS_ON") return `${vm} ran on while node ${row.node} had no quorum`;
   if (row.code === "DISKS_ALONE")
     return `${vm} was left with only one current copy of its disks, on node ${row.node}`;
   if (row.code === "COPY_FAILED") return `the copy of ${vm} on node ${row.node} failed, or its disk was full`;

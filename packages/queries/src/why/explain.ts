@@ -39,8 +39,11 @@ const SHOWN_DETAILS: readonly ReasonCode[] = [
   "answer-missing",
 ];
 
-export function explain(rows: readonly JournalRow[], headline: JournalRow): Explanation {
-  const cause = causeOf(rows, headline);
+export function explain(
+  rows: readonly JournalRow[],
+  headline: JournalRow,
+  cause = causeOf(rows, headline),
+): Explanation {
   const rule = decisionRule(headline.service, headline.code);
   const because = cause === null ? "" : `${conjunctionFor(rows, headline, cause)} ${cause.phrase}`;
   const what = eventText(rows, headline, true);

@@ -4,9 +4,9 @@
  */
 import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { durationUs, peerOf, vmOf } from "../incidents/rows.ts";
+import { durationUs, numberFact, peerOf, vmOf } from "../incidents/rows.ts";
 import { SKEW_MS } from "../incidents/timing.ts";
-import type { Cause } from "./cause.ts";
+import { ALL_CUT_OFF, type Cause } from "./cause.ts";
 import { causeOf, WAITS_FOR_LOST_HOST } from "./causes.ts";
 import type { Explanation } from "./explain.ts";
 import { duration } from "./phrases.ts";
@@ -26,6 +26,7 @@ const VM_LOST: readonly ReasonCode[] = [
   "VM_WAITS_FOR_DEVICE",
   "VM_WAITS_FOR_RESET",
   "VM_NEEDS_HUMAN",
+  "VM_RUNS_ON",
   "VM_LEASE_LAPSED",
   "VM_PLACED",
   "VM_STARTED",
@@ -39,15 +40,22 @@ const VM_OTHER_CAUSE: readonly ReasonCode[] = [
   "VM_GUEST_RESTARTED",
 ];
 
+const VM_BACK: readonly ReasonCode[] = ["VM_STARTED", "VM_REACHABLE", "VM_LEASE_REGAINED"];
+/** A host records these when its VMs may have lost their network or storage too. */
+const HOST_CUT_OFF: readonly ReasonCode[] = ["NO_CARRIER", "STORAGE_GONE"];
+
 /** Returns the outages of an incident, or an empty list if there was no downtime. */
 export function outagesIn(
   { decision, cause }: Pick<Explanation, "decision" | "cause">,
   journals: Journals,
 ): Outage[] {
   const atMs = decision.wallMs;
+  // The election that ends a loss of quorum may come long after the VMs were cut off.
+  const cutOffMs = cause?.kind === "cut-off" ? silentSinceMs(cause) : null;
+  const fromMs = Math.min(atMs - TAKEN_WITHIN_MS, (cutOffMs ?? atMs) - SKEW_MS);
   const rows = journals
     .flat()
-    .filter(({ wallMs }) => wallMs > atMs - TAKEN_WITHIN_MS && wallMs < atMs + STARTED_WITHIN_MS)
+    .filter(({ wallMs }) => wallMs > fromMs && wallMs < atMs + STARTED_WITHIN_MS)
     .toSorted((left, right) => left.wallMs - right.wallMs);
   const address = addressOutage(rows, journals, atMs, cause);
   const away: Outage[] = [];
@@ -85,9 +93,10 @@ function addressOutage(
   atMs: number,
   fallbackCause: Cause | null,
 ) {
+  const isCommon = fallbackCause?.phrase === ALL_CUT_OFF;
+  const untilMs = atMs + (isCommon ? STARTED_WITHIN_MS : TAKEN_WITHIN_MS);
   const opened = rows.find(
-    ({ event, wallMs }) =>
-      event === "failover.gate_opened" && wallMs >= atMs - SKEW_MS && wallMs < atMs + TAKEN_WITHIN_MS,
+    ({ event, wallMs }) => event === "failover.gate_opened" && wallMs >= atMs - SKEW_MS && wallMs < untilMs,
   );
   if (opened === undefined) return null;
   const journal = journalOf(journals, opened);
@@ -95,7 +104,7 @@ function addressOutage(
     (row) => roleAfter(row) === "master" && row.wallMs <= opened.wallMs + SKEW_MS,
   );
   const isNew = elected !== undefined && opened.wallMs - elected.wallMs < TAKEN_WITHIN_MS;
-  const silenceMs = silentSinceMs(isNew ? causeOf(journal, elected) : fallbackCause);
+  const silenceMs = silentSinceMs(isNew && !isCommon ? causeOf(journal, elected) : fallbackCause);
   // If details have been pruned from a journal, an old silence could be mistaken for the cause.
   const isServedSince = (row: JournalRow) =>
     row.event === "failover.gate_opened" &&
@@ -131,6 +140,7 @@ function vmOutages(
   const laterLosses = removalsWithoutJournal(journals).filter(
     ({ wallMs }) => wallMs > atMs + CAUSE_US / 1000,
   );
+  const cutOffs = rows.filter(({ code }) => HOST_CUT_OFF.includes(code));
   return [...byVm].flatMap(([name, entries]): Outage[] => {
     const about = entries
       .map(({ row }) => row)
@@ -140,17 +150,18 @@ function vmOutages(
     if (first === undefined || VM_OTHER_CAUSE.includes(first.code)) return [];
     if (first.wallMs > atMs + CAUSE_US / 1000) return [];
     const incident = about.slice(from);
-    const end = incident.findIndex(({ code }) => code === "VM_STARTED" || code === "VM_REACHABLE");
-    if (end === -1) return [];
+    const end = incident.findIndex(({ code }) => VM_BACK.includes(code));
+    if (end === -1 || incident[end]?.code === "VM_LEASE_REGAINED") return [];
     const waits = incident.slice(0, end).filter(({ code }) => WAITS_FOR_LOST_HOST.includes(code));
     // The VM may have run in between, on a host that was lost later and cannot be asked.
     const isOfLaterLoss = (row: JournalRow) =>
       laterLosses.some((loss) => peerOf(loss) === peerOf(row) && row.wallMs > loss.wallMs - SKEW_MS);
     if (waits.some(isOfLaterLoss)) return [];
     const [wait] = waits;
-    const lostMs = wait === undefined ? defaultLostMs : lostMsOf(wait);
-    if (wait !== undefined) hostLostMs.set(peerOf(wait), lostMs);
-    if (lostMs === null) return [];
+    const silentMs = wait === undefined ? defaultLostMs : lostMsOf(wait);
+    if (wait !== undefined) hostLostMs.set(peerOf(wait), silentMs);
+    if (silentMs === null) return [];
+    const lostMs = servedUntilMs(incident.slice(0, end), cutOffs, silentMs) ?? silentMs;
     const back = backFrom(incident.slice(end));
     const ready = back.code === "VM_STARTED" ? readyAfter(back, incident.slice(end + 1)) : undefined;
     return [
@@ -163,6 +174,22 @@ function vmOutages(
       },
     ];
   });
+}
+
+/** Returns when a VM was cut off that ran on with its network and storage. Returns null if it did not, or may not have. */
+function servedUntilMs(
+  ofVm: readonly JournalRow[],
+  cutOffs: readonly JournalRow[],
+  silentMs: number,
+): number | null {
+  const start = ofVm.find(({ code }) => code === "VM_RUNS_ON");
+  const end = ofVm.find(({ code }) => code === "VM_LEASE_LAPSED");
+  if (start === undefined || end === undefined) return null;
+  const isCutOff = cutOffs.some(
+    ({ node, wallMs }) => node === end.node && wallMs > silentMs - SKEW_MS && wallMs < end.wallMs,
+  );
+  // A frozen host records the end late.
+  return isCutOff ? null : Math.min(end.wallMs, start.wallMs + 1000 * (numberFact(start, "seconds") ?? 0));
 }
 
 /** Returns when the guest of this start became ready, unless it was started again before. */

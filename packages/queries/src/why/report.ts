@@ -6,6 +6,9 @@ import { type Incident, restartsIn } from "../incidents/incidents.ts";
 import { isElection, isPeerState, isStart, peerOf, vmOf } from "../incidents/rows.ts";
 import { isFailedPowerOff } from "../incidents/shutdown.ts";
 import { accountsOf, beganMs, hostsInvolved, type PeerJournal, withoutGuesses } from "./accounts.ts";
+import { ALL_CUT_OFF } from "./cause.ts";
+import { causeOf } from "./causes.ts";
+import { withCommonOutage } from "./common-outage.ts";
 import { type Explanation, explain } from "./explain.ts";
 import type { IncidentView } from "./journal.ts";
 import { outagesIn, outagesSince, outageText } from "./outages.ts";
@@ -27,18 +30,20 @@ export function reportOf(view: IncidentView, logs: readonly PeerJournal[], datin
   if (incident?.blackout != null) return blackoutReport(view, incident, incident.blackout, dating);
   if (incident?.kind === "shutdown" && view.headline === incident.first)
     return shutdownReport(view, incident, logs, dating);
-  const own = explain(view.rows, view.headline);
+  const journals = logs.map(({ rows }) => rows);
+  const known = logs.filter(({ problem }) => problem === null).map(({ rows }) => rows);
+  const cause = withCommonOutage(causeOf(view.rows, view.headline), view.rows, known);
+  const own = explain(view.rows, view.headline, cause);
   const explained = { ...own, since: view.since ?? own.since };
   const involved = new Set([
     ...hostsInvolved(explained),
-    ...(view.newMaster === null ? [] : [view.newMaster]),
+    ...(view.newMaster === null || cause?.phrase === ALL_CUT_OFF ? [] : [view.newMaster]),
   ]);
   const accounts = accountsOf(
     [...involved].flatMap((node) => logs.find((each) => each.node === node) ?? []),
     beganMs(explained),
   );
   const explanation = withoutGuesses(explained, accounts);
-  const journals = logs.map(({ rows }) => rows);
   const away = outagesIn(explanation, journals);
   const summary = summaryOf({ explanation, accounts, away, vm, journals }, dating);
   return { explanation, accounts, away, summary, extent: extentOf(view) };

@@ -1,9 +1,16 @@
-import { type NodeId, type Role, splitVmNames } from "@quorate/contracts";
+import { type NodeId, type ReasonCode, type Role, splitVmNames } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { durationUs, isRemoval, peerOf, textFact } from "../incidents/rows.ts";
 import { CAUSE_MS } from "../incidents/timing.ts";
 
 export const CAUSE_US = CAUSE_MS * 1000;
+
+const LEASE_CHANGES: readonly ReasonCode[] = [
+  "VM_RUNS_ON",
+  "VM_LEASE_REGAINED",
+  "VM_LEASE_LAPSED",
+  "VM_REACHABLE",
+];
 
 /** The VMs that a decision is about. */
 export function vmsOf(row: JournalRow): string[] {
@@ -71,6 +78,15 @@ export function uncleanBootOf(rows: readonly JournalRow[], row: JournalRow): Jou
   return hasJoined
     ? undefined
     : rows.find((other) => other.code === "HOST_WENT_DOWN" && isSameBoot(other, row));
+}
+
+/** Returns the row at which a VM began to run on without a lease, if `row` says that it was cut off after that. */
+export function runningOnBefore(rows: readonly JournalRow[], row: JournalRow): JournalRow | undefined {
+  if (row.code !== "VM_LEASE_LAPSED") return undefined;
+  const last = rows
+    .slice(0, rows.indexOf(row))
+    .findLast((each) => textFact(each, "vm") === textFact(row, "vm") && LEASE_CHANGES.includes(each.code));
+  return last?.code === "VM_RUNS_ON" && isSameBoot(last, row) ? last : undefined;
 }
 
 /** The removals of hosts whose own journal is missing. Nobody else has recorded whether a VM ran there before. */

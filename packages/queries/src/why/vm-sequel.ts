@@ -1,7 +1,7 @@
 /** Describes what became of a VM in an incident. */
 import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { isConsequence, isRecovery } from "../incidents/rows.ts";
+import { isConsequence, isHostLoss, isRecovery } from "../incidents/rows.ts";
 import { eventText } from "./event-text.ts";
 import type { IncidentView } from "./journal.ts";
 import { clock, duration, nodeNamed } from "./phrases.ts";
@@ -13,8 +13,10 @@ export function sequelOf(
   later: readonly JournalRow[],
 ): Pick<IncidentView, "since" | "vm"> {
   const ends = later.filter((row) => !isConsequence(row) || isRecovery(row));
-  // When the VM was back matters more than when its second copy was.
-  const ofVm = ends.findLast(({ code }) => code !== "DISKS_REPLICATED");
+  // When the VM was back matters more than when its second copy was, or when a lost host's probe of the storage was.
+  const ofVm = ends.findLast(
+    ({ code }) => code !== "DISKS_REPLICATED" && !(code === "STORAGE_BACK" && isHostLoss(headline)),
+  );
   const last = ofVm !== undefined && isRecovery(ofVm) ? ofVm : ends.at(-1);
   const outcome = last === undefined ? null : outcomeText(last, later, headline);
   const since = last === undefined ? "" : sinceText(name, last, outcome, headline);
@@ -27,6 +29,8 @@ function outcomeText(last: JournalRow, later: readonly JournalRow[], headline: J
   const where = `on node ${last.node} at ${clock(last.wallMs)}`;
   if (last.code === "STORAGE_BACK") return `had its storage back ${where}`;
   if (last.code === "DISKS_REPLICATED") return `had two current copies at ${clock(last.wallMs)}`;
+  if (last.code === "VM_LEASE_REGAINED")
+    return `was not paused: node ${last.node} was back in the cluster at ${clock(last.wallMs)}`;
   if (last.code === "VM_PAUSED") return `was resumed ${where}`;
   const start = later.findLast(({ code }) => code === "VM_STARTED" || code === "VM_MOVED");
   const isReady = last.code === "VM_READY";

@@ -45,7 +45,9 @@ export function viewOfVm(views: Views, history: History, wanted: string): Incide
   const first = causes.find(({ code }) => code !== "VM_MOVING") ?? causes[0] ?? rows[0];
   // Of a lost host, the wait explains most: why the VM was down for so long, or why it kept its memory.
   const isHostLost = first !== undefined && (isHostLoss(first) || first.code === "VM_WAITS_FOR_ANSWER");
-  const headline = (isHostLost ? causes.find(({ code }) => code === "VM_WAITS_FOR_HOST") : first) ?? first;
+  const withCode = (wanted: ReasonCode) => causes.find(({ code }) => code === wanted);
+  const cutOff = first?.code === "VM_RUNS_ON" ? withCode("VM_LEASE_LAPSED") : undefined;
+  const headline = (isHostLost ? (withCode("VM_WAITS_FOR_HOST") ?? cutOff) : first) ?? first;
   if (headline === undefined) return null;
   if (incident?.blackout != null) return { ...views.ofBlackout(incident), ...sequelOf(name, headline, rows) };
   if (incident?.kind === "shutdown") {
