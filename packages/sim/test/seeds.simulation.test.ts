@@ -97,6 +97,7 @@ describe("the whole cluster under faults", () => {
     [1_501_404, "a VM whose host is removed during a restore waits for a command"],
     [1_700_562, "a version that was lost before the quorum-evaluator stored it may be used again"],
     [5_200_526, "an edit does not undo one that was stored just before the failover-actuator restarted"],
+    [5_210_929, "a restarted failover-actuator that stalls does not adopt a gate that has closed since"],
   ])("default seed %i: %s", (seed) => mustHold({ seed }));
 
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {

@@ -114,7 +114,9 @@ export function applyGatesSeen(
     }
     if (record === null || record.released !== null) continue;
     const hasGrace = storage && remainingUs > tokenUs;
-    if (!hasGrace && leaseVerdict(state, nowUs) !== "yes") continue;
+    // The outcome may have been delayed past the end of the gate and of the lease under which it was open.
+    const hasLapsed = startedAtUs + remainingUs <= (state.withoutLeaseAtUs ?? 0);
+    if (!hasGrace && (hasLapsed || leaseVerdict(state, nowUs) !== "yes")) continue;
     facts.open = { network, storage };
     facts.storage = storage ? "in-use" : "dirty";
     count(context, "gates_adopted");

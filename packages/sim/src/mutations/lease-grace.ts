@@ -1,4 +1,4 @@
-import { edit, guards, seedsOf } from "./mutation.ts";
+import { defaultSeed, edit, guards, seedsOf } from "./mutation.ts";
 
 const VM = "packages/core-vm/src";
 const MASTER = `${VM}/master/lease-grace.ts`;
@@ -52,6 +52,11 @@ export const LEASE_GRACE_GUARDS = guards({
     attempts: EDGE,
     settled:
       "A master also starts nothing until it has read the records. This keeps it from showing a VM as down.",
+  },
+  "lapsed-gate-is-not-adopted": {
+    rule: "A gate that was found open is not adopted if it may have closed since, while the host had no lease.",
+    edits: edit(`${VM}/agent/gate-outcomes.ts`, "(hasLapsed ||", "(false ||"),
+    attempts: [defaultSeed(5_210_929)],
   },
   "earlier-grace-counts": {
     rule: "After relocate_after was lowered, masters go on assuming the longer lease grace.",
