@@ -81,7 +81,7 @@ export async function failOver(
   print(`Bringing ${from.name} back, and waiting until nothing is degraded.`);
   await fault.end(bed, from, vms);
   const after = await untilWhole(bed);
-  await untilNoInstance(from);
+  await untilNoInstance(from, vms);
   print(`${from.name} is back in the cluster.`);
   const endedMs = Date.now();
   const judge = async ({ vm, first }: { vm: WriterVm; first: Acknowledgement }): Promise<VmFailover> => {
@@ -125,7 +125,9 @@ export function hostOf(vms: readonly WriterVm[]): EmulatedHost {
   return host;
 }
 
-async function untilNoInstance(host: EmulatedHost): Promise<void> {
-  const isGone = async () => (await host.try("pgrep qemu-system")).code === 1;
+async function untilNoInstance(host: EmulatedHost, vms: readonly WriterVm[]): Promise<void> {
+  const names = vms.map(({ name }) => name).join("|");
+  const isGone = async () =>
+    (await host.try(`pgrep -a qemu-system | grep -E 'guest=(${names}),'`)).code === 1;
   if (!(await waitUntil(isGone, LIMIT_MS, 2000))) throw bedError(`an old instance remains on ${host.name}`);
 }

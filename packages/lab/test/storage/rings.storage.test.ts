@@ -28,6 +28,12 @@ const RING_ZERO_WITH_STORAGE: HostFault = {
   },
 };
 
+const RING_ONE: HostFault = {
+  name: "ring 1 is lost",
+  begin: (bed, host) => bed.disconnect(host, ["storage"]),
+  end: (bed, host) => bed.reconnect(host),
+};
+
 async function count(host: EmulatedHost, codes: string): Promise<number> {
   return Number((await host.try(`cat /var/lib/quorate/log/*.log | grep -acE '"code":"(${codes})"'`)).stdout);
 }
@@ -67,9 +73,8 @@ describe.runIf(process.arch === "x64")("with two rings", () => {
       };
       // Ten tokens, as with the defaults.
       await setWait("30s");
-      await host.run(
-        "until nft list set inet quorate_machines user | grep -q 'timeout 2.s'; do sleep 1; done",
-      );
+      const withGrace = "nft list set inet quorate_machines user | grep -o 'timeout 2.s' | wc -l";
+      await host.run(`until [ $(${withGrace}) -ge ${vms.length} ]; do sleep 1; done`);
       await untilWhole(bed);
       const [lapses, graces] = [await count(host, "VM_LEASE_LAPSED"), await count(host, "VM_RUNS_ON")];
       const run = async () => {
@@ -90,6 +95,22 @@ describe.runIf(process.arch === "x64")("with two rings", () => {
       for (const { vm, orderedMs } of results) print(`${vm.name} was placed after ${orderedMs} ms.`);
       expect(results.flatMap(({ lost, late }) => [...lost, ...late])).toEqual([]);
       expect(await count(from, "withdrawn")).toBe(withdraws);
+    });
+
+    it("fail over when their host loses ring 1 with their storage, unless they are replicated", async () => {
+      const isReplicated = ({ storage }: WriterVm) => storage.isReplicated === true;
+      const run = async () => {
+        const shared = vms.filter((vm) => !isReplicated(vm));
+        const { from, vms: results } = await failOver(bed, shared, RING_ONE, print);
+        for (const { vm, orderedMs } of results) print(`${vm.name} was placed after ${orderedMs} ms.`);
+        expect(results.flatMap(({ lost, late }) => [...lost, ...late])).toEqual([]);
+        return from;
+      };
+      const replicated = vms.filter(isReplicated);
+      if (replicated.length === 0) await run();
+      else
+        for (const { vm, stalledMs } of await survive(bed, replicated, { name: RING_ONE.name, run }))
+          print(`${vm.name} waited at most ${stalledMs} ms between two writes.`);
     });
   });
 });
