@@ -74,6 +74,8 @@ async function cutPower(bed: TwinBed): Promise<Record<string, number>> {
   const observer = await bed.debian.observer();
   // The first answer shows that the probes run.
   await observer.waitFor(() => true, SHORT_MS);
+  // The power cut takes vmbr0's link away a moment before it ends the processes. A master would hand over by the other ring.
+  await setLinks(bed.debian.network.switchPid(), [managementPort(bed.home)], "down");
   const window = observer.observe();
   const startMs = performance.now();
   await bed.home.cutPower();
