@@ -348,11 +348,13 @@ function applyProbed(
   const { address } = operation.step.ip;
   const facts = context.state.addresses[address];
   if (facts === undefined) return;
-  const { returnedAtUs = 0 } = context.state.carriers[facts.ip.device] ?? {};
+  const { returnedAtUs = 0, seen } = context.state.carriers[facts.ip.device] ?? {};
   // The probe may have been sent without a link, so it is repeated.
   if (outcome.foreignMac === null && operation.startedAtUs < returnedAtUs) return;
   facts.probedAtUs = context.nowUs;
   if (outcome.foreignMac === null) {
+    // Without a link, silence does not show that a computer which has answered is gone.
+    if (seen === "down" && facts.foreign?.onProbe === true) return;
     if (isOfCandidacy(context.state, operation)) facts.taken = true;
     facts.foreign = null;
     return;

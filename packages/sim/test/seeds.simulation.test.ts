@@ -79,6 +79,7 @@ describe("the whole cluster under faults", () => {
       "trap-near-cut",
       "the wait for readmission may begin with a heartbeat that a stalled node sends late",
     ],
+    [5_218_271, "san-mixed", "a master without a link does not take an address that another computer has"],
   ])("seed %i of %s: %s", (seed, generator) => mustHold({ seed, generator, nodes: 3 }));
 
   test.each([

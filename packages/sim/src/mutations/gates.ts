@@ -231,12 +231,23 @@ export const GATES = guards({
       {
         file: "packages/core-failover/src/apply.ts",
         find: `  if (outcome.foreignMac === null) {
-    if (isOfCandidacy`,
+    // Without a link`,
         replace: `  if (outcome.foreignMac === null || outcome.foreignMac !== "") {
-    if (isOfCandidacy`,
+    // Without a link`,
       },
     ],
     attempts: [seedsOf("foreign-answers", 5)],
+  },
+  "foreign-holder-outlasts-a-lost-link": {
+    rule: "A probe without a link does not show that the foreign computer is gone.",
+    edits: [
+      {
+        file: "packages/core-failover/src/apply.ts",
+        find: 'seen === "down" && facts.foreign?.onProbe === true',
+        replace: "false",
+      },
+    ],
+    attempts: [{ generator: "san-mixed", seeds: 1, from: 5_218_271 }],
   },
   "marker-check": {
     rule: "A marker of an older term counts as missing: a move, not a plain restart.",
