@@ -61,8 +61,23 @@ export async function install(lab: Lab, id: number, version: Release | "checkout
 
 /** Replaces the programs on Debian hosts that have this checkout's package, and do not run it yet. */
 export async function installOnDebian(hosts: readonly ShellHost[], release: Release): Promise<void> {
-  const input = execFileSync("xzcat", [releaseFile(release, "program.tar.xz")], { maxBuffer: 1e9 });
-  for (const host of hosts) await host.run("tar -x -C /usr/lib/quorate", { input });
+  for (const host of hosts) await host.run("tar -x -C /usr/lib/quorate", { input: programsOf(release) });
+}
+
+/** The features that this checkout has and 7fccb395 lacks. */
+const LATER_FEATURES = ["lease-grace"];
+
+/** Makes ~/released.deb from ~/quorate.deb, with the programs, version and features of 7fccb395. */
+export async function makeReleasedPackage(host: ShellHost): Promise<void> {
+  const script = `dpkg-deb --raw-extract ~/quorate.deb /tmp/released; cd /tmp/released
+tar -x -C usr/lib/quorate; rm -f DEBIAN/md5sums
+sed -i -E "s/^Version: .*/Version: $(cat usr/lib/quorate/VERSION)/; /^Features:/s/ (${LATER_FEATURES.join("|")})//g" DEBIAN/control
+dpkg-deb --build -Zgzip -z1 . ~/released.deb; cd; rm -r /tmp/released`;
+  await host.run(script, { input: programsOf("7fccb395") });
+}
+
+function programsOf(release: Release): Buffer {
+  return execFileSync("xzcat", [releaseFile(release, "program.tar.xz")], { maxBuffer: 1e9 });
 }
 
 function unpack(release: Release, directory: string): void {

@@ -38,8 +38,12 @@ export class MaintenanceBed {
     this.#answers = guests.observe();
   }
 
-  /** With two hosts, the third computer is their witness. */
-  static async start(size: 2 | 3, plan: Partial<DebianHostsPlan> = {}): Promise<MaintenanceBed> {
+  /** With two hosts, the third computer is their witness. `prepare` runs on each host before the cluster is created. */
+  static async start(
+    size: 2 | 3,
+    plan: Partial<DebianHostsPlan> = {},
+    prepare?: (host: DebianHost) => Promise<void>,
+  ): Promise<MaintenanceBed> {
     const hosts = await startHosts({ ...plan, guests: VMS.length });
     const bed = new MaintenanceBed(
       hosts,
@@ -48,6 +52,7 @@ export class MaintenanceBed {
     );
     const { first, cluster } = bed;
     await Promise.all([hosts.follow("install"), copyGuestImage(cluster)]);
+    if (prepare !== undefined) await Promise.all(cluster.map(prepare));
     const addresses = cluster.map(({ address }) => address).join(" ");
     await first.run(
       `quorate up ${addresses} --address ${VIP}/24 --service vmmgr.service --port 1500 --token 3000 --yes`,
