@@ -61,7 +61,8 @@ export async function install(lab: Lab, id: number, version: Release | "checkout
 
 /** Replaces the programs on Debian hosts that have this checkout's package, and do not run it yet. */
 export async function installOnDebian(hosts: readonly ShellHost[], release: Release): Promise<void> {
-  for (const host of hosts) await host.run("tar -x -C /usr/lib/quorate", { input: programsOf(release) });
+  const input = programsOf(release);
+  for (const host of hosts) await host.run("tar -x -C /usr/lib/quorate", { input });
 }
 
 /** The features that this checkout has and 7fccb395 lacks. */

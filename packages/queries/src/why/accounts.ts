@@ -39,7 +39,7 @@ const SAME_INCIDENT_MS = 15 * 60_000;
 
 /** Returns the other hosts that the cause is about. */
 export function hostsInvolved({ cause, decision }: Explanation): NodeId[] {
-  if (cause === null || !REMOTE_CAUSES.includes(cause.kind) || cause.phrase === ALL_CUT_OFF) return [];
+  if (cause === null || !REMOTE_CAUSES.includes(cause.kind) || cause.isCommon === true) return [];
   const nodes = cause.rows.map((row) => numberFact(row, "releasedBy") ?? peerOf(row));
   return [...new Set(nodes)]
     .filter((node) => node !== null)

@@ -8,6 +8,8 @@ export interface Cause {
   phrase: string;
   /** The phrase without this host's guesses. It is used once the affected host has given its own account. */
   sure?: string;
+  /** All hosts lost their link together, so no single host's account explains it. */
+  isCommon?: true;
   rows: JournalRow[];
 }
 

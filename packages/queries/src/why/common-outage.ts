@@ -27,7 +27,7 @@ export function withCommonOutage(
     const theirs = isolationAt(rows, mine.fromMs);
     return theirs !== null && Math.abs(theirs.fromMs - mine.fromMs) < TOGETHER_MS;
   });
-  return isCommon ? { kind: "cut-off", phrase: ALL_CUT_OFF, rows: mine.silences } : cause;
+  return isCommon ? { kind: "cut-off", phrase: ALL_CUT_OFF, isCommon: true, rows: mine.silences } : cause;
 }
 
 function isolationAt(rows: readonly JournalRow[], atMs: number): Isolation | null {

@@ -6,7 +6,7 @@ import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { durationUs, numberFact, peerOf, vmOf } from "../incidents/rows.ts";
 import { SKEW_MS } from "../incidents/timing.ts";
-import { ALL_CUT_OFF, type Cause } from "./cause.ts";
+import type { Cause } from "./cause.ts";
 import { causeOf, WAITS_FOR_LOST_HOST } from "./causes.ts";
 import type { Explanation } from "./explain.ts";
 import { duration } from "./phrases.ts";
@@ -93,7 +93,7 @@ function addressOutage(
   atMs: number,
   fallbackCause: Cause | null,
 ) {
-  const isCommon = fallbackCause?.phrase === ALL_CUT_OFF;
+  const isCommon = fallbackCause?.isCommon === true;
   const untilMs = atMs + (isCommon ? STARTED_WITHIN_MS : TAKEN_WITHIN_MS);
   const opened = rows.find(
     ({ event, wallMs }) => event === "failover.gate_opened" && wallMs >= atMs - SKEW_MS && wallMs < untilMs,

@@ -6,7 +6,6 @@ import { type Incident, restartsIn } from "../incidents/incidents.ts";
 import { isElection, isPeerState, isStart, peerOf, vmOf } from "../incidents/rows.ts";
 import { isFailedPowerOff } from "../incidents/shutdown.ts";
 import { accountsOf, beganMs, hostsInvolved, type PeerJournal, withoutGuesses } from "./accounts.ts";
-import { ALL_CUT_OFF } from "./cause.ts";
 import { causeOf } from "./causes.ts";
 import { withCommonOutage } from "./common-outage.ts";
 import { type Explanation, explain } from "./explain.ts";
@@ -37,7 +36,7 @@ export function reportOf(view: IncidentView, logs: readonly PeerJournal[], datin
   const explained = { ...own, since: view.since ?? own.since };
   const involved = new Set([
     ...hostsInvolved(explained),
-    ...(view.newMaster === null || cause?.phrase === ALL_CUT_OFF ? [] : [view.newMaster]),
+    ...(view.newMaster === null || cause?.isCommon === true ? [] : [view.newMaster]),
   ]);
   const accounts = accountsOf(
     [...involved].flatMap((node) => logs.find((each) => each.node === node) ?? []),
