@@ -20,6 +20,7 @@ import type { ToolStarts } from "./libvirt-tools/tool-starts.ts";
 import type { GuardWatch } from "./outside/guard-watch.ts";
 import type { OwnPauses } from "./pause-markers.ts";
 import type { Migrations } from "./migration/migrations.ts";
+import type { Processors } from "./migration/processors.ts";
 import type { RecordStore } from "./inventory/record-store.ts";
 import type { VmStorage } from "./storage/vm-storage.ts";
 import { gateNics } from "./gates/added-nics.ts";
@@ -37,7 +38,8 @@ export interface VmDeps {
   readonly pauses: OwnPauses;
   readonly holds: DiskHolds;
   readonly storage: VmStorage;
-  readonly migrations: Pick<Migrations, "send" | "checkArrival" | "cancel">;
+  readonly migrations: Pick<Migrations, "send" | "cancel">;
+  readonly processors: Pick<Processors, "checkArrival">;
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
   guard(): Pick<GuardWatch, "whileStarting" | "expectArrival">;
   followsTools(): boolean;
@@ -318,7 +320,7 @@ async function start(
     if (runs !== undefined) deps.hypervisor.claim(runs.parsed);
     if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);
     if (runs !== undefined) await refuseBypassedPorts(runs.parsed, deps.hypervisor);
-    await deps.migrations.checkArrival(step.record, step.from);
+    await deps.processors.checkArrival(step.record, step.from);
     if (runs !== undefined) await deps.firmware().expectArrival(runs.xml);
     await deps.storage.prepareArrival(step.record, step.from);
     await deps.hypervisor.receive();

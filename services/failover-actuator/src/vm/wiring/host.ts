@@ -1,3 +1,4 @@
+import type { NodeId } from "@quorate/contracts";
 import type { VmsLoop, VmsSettings } from "@quorate/core-vm";
 import { HostStorage, type Hypervisor, type StorageProbe, type VmGate } from "@quorate/host";
 import type { DiskHolds, DiskPresence } from "@quorate/host/resources";
@@ -13,6 +14,7 @@ import { isActive } from "../inventory/record-reconciler.ts";
 import type { RecordStore } from "../inventory/record-store.ts";
 import { Replicas } from "../inventory/replicas.ts";
 import { Migrations } from "../migration/migrations.ts";
+import { Processors } from "../migration/processors.ts";
 import { MigrationTunnels } from "../migration/tunnel.ts";
 import { storageKindsInUse, VmStorage } from "../storage/vm-storage.ts";
 import type { Networks } from "../watchers/networks.ts";
@@ -34,6 +36,7 @@ export interface HostParts {
   readonly watchdog: ConfiguredWatchdog;
   readonly devices: PowerDevices;
   readonly tunnels: MigrationTunnels;
+  readonly processors: Processors;
   readonly migrations: Migrations;
 }
 
@@ -91,14 +94,16 @@ export function createHostParts(
     const order = later().vmLoop.host.orders[vm]?.order;
     return order?.kind === "incoming" && order.from === from;
   });
+  const reportOf = (other: NodeId) => later().vmLoop.cluster.reports[other];
+  const processors = new Processors({ bus, hypervisor, definitions, reportOf });
   const migrations = new Migrations({
-    bus,
+    processors,
     hypervisor,
     definitions,
     tunnels,
     logReason,
     targetOf: (target) => later().networks.migrationTarget(target),
-    reportOf: (target) => later().vmLoop.cluster.reports[target],
+    reportOf,
     recordOf: (vm) => later().vmLoop.host.vms[vm]?.record ?? null,
     bandwidthMibPerS: () => config().machines?.migrationBandwidthMibPerS,
     isEncrypted: () => config().machines?.migrationEncryption !== "off",
@@ -120,6 +125,7 @@ export function createHostParts(
     watchdog,
     devices,
     tunnels,
+    processors,
     migrations,
   };
 }

@@ -102,7 +102,18 @@ function createStepDeps(
   { context, logger }: Options,
   areRecordsLost: boolean,
   { otherNodes, logFailure }: Basics,
-  { hypervisor, holds, gate, ruleset, store, definitions, watchdog, storage, migrations }: HostParts,
+  {
+    hypervisor,
+    holds,
+    gate,
+    ruleset,
+    store,
+    definitions,
+    watchdog,
+    storage,
+    migrations,
+    processors,
+  }: HostParts,
   later: () => Later,
 ): VmDeps {
   return {
@@ -115,6 +126,7 @@ function createStepDeps(
     watchdog,
     storage,
     migrations,
+    processors,
     pauses: new OwnPauses(context.runDir),
     firmware: () => later().firmware,
     guard: () => later().guard,
@@ -145,7 +157,7 @@ function createStepDeps(
 function reportCompleter(
   runDir: string,
   areRecordsLost: boolean,
-  { migrations, storage, ruleset }: HostParts,
+  { processors, storage, ruleset }: HostParts,
   later: () => Later,
 ): (whole: VmReport) => VmReport {
   const upgrade = new UpgradeWatch();
@@ -157,7 +169,7 @@ function reportCompleter(
     ruleset.expectDowngrade(downgrade.endsGrace === true);
     // `sequence` must stay the last key, so that receivers can recognise a repeated report and parse it only once.
     return {
-      ...migrations.reported(report),
+      ...processors.reported(report),
       ...(areRecordsLost ? { recordsLost: true } : {}),
       ...portals.reported,
       ...(leftovers.length === 0 ? {} : { leftovers }),

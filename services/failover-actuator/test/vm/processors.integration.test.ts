@@ -3,6 +3,7 @@ import { hostProcessor, vmNumber, prepareDefinition } from "@quorate/host";
 import { createFakeHypervisor, FakeVms } from "@quorate/host/fakes";
 import { describe, expect, it } from "vitest";
 import { Migrations, type MigrationsOptions } from "../../src/vm/migration/migrations.ts";
+import { Processors, type ProcessorsOptions } from "../../src/vm/migration/processors.ts";
 import { definitionOf, uuidOf } from "./support/vm-site.ts";
 
 const PLAIN = definitionOf("vm1", 1);
@@ -22,7 +23,7 @@ async function hostWith(xml: string, peer: Peer) {
     return { domains: [], processor: peer.answers };
   };
   const known = { xml };
-  const migrations = new Migrations({
+  const options = {
     bus: { nodeId: 4, request },
     hypervisor,
     definitions: { peek: () => known, find: async () => known },
@@ -35,8 +36,10 @@ async function hostWith(xml: string, peer: Peer) {
     logReason: () => {},
     isEncrypted: () => false,
     progressed: () => {},
-  } as unknown as MigrationsOptions);
-  return { migrations, there, hypervisor };
+  };
+  const processors = new Processors(options as unknown as ProcessorsOptions);
+  const migrations = new Migrations({ ...options, processors } as unknown as MigrationsOptions);
+  return { migrations, processors, there };
 }
 
 const isAccepted = (act: Promise<void>) =>
@@ -67,9 +70,9 @@ describe("a host compares processors itself, whatever the master has ordered", (
 
   it("as the target of an older source", async () => {
     for (const [xml, peer, isReceived] of older) {
-      const { migrations } = await hostWith(xml, peer);
+      const { processors } = await hostWith(xml, peer);
       const record = { vm: "vm1", definition: "digest" } as VmRecord;
-      expect(await isAccepted(migrations.checkArrival(record, 8)), JSON.stringify(peer)).toBe(isReceived);
+      expect(await isAccepted(processors.checkArrival(record, 8)), JSON.stringify(peer)).toBe(isReceived);
     }
   });
 });
