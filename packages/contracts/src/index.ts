@@ -56,6 +56,7 @@ export * from "./real-time.ts";
 export type * from "./vm/domain-table.ts";
 export * from "./vm/libvirt-tools.ts";
 export * from "./vm/migration.ts";
+export * from "./vm/processors.ts";
 export * from "./vm/names.ts";
 export * from "./vm/other-domains.ts";
 export { lostParts } from "./vm/lost-parts.ts";

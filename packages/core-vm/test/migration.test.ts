@@ -356,6 +356,37 @@ describe("a VM with a passed-through host CPU", () => {
     expect(receivers(master)).toEqual([3]);
   });
 
+  describe("or with a host-model CPU", () => {
+    const offering = (guestFlags: string) => ({ ...otherModel, guestFlags });
+
+    function drained(first: Processor, third: Processor, change: Partial<VmRecord> = {}): MasterBench {
+      const master = cluster(first, third, change);
+      // The guest was started on an older host than its present one.
+      const hostModels = [{ guestFlags: "avx sse", vms: ["a"] }];
+      hostOf(master, 2).change = { processor: { ...own, guestFlags: "avx avx2 sse" }, hostModels };
+      master.advance(ALL);
+      drain(master, [2]);
+      master.advance(ALL);
+      return master;
+    }
+
+    it("goes to any processor that is known to have the features with which it runs", () => {
+      for (const first of [offering("sse"), otherModel])
+        expect(receivers(drained(first, offering("avx sse")))).toEqual([3]);
+      expect(receivers(drained(offering("sse"), otherModel))).toEqual([3]);
+    });
+
+    it.each([
+      ["live", "run"],
+      ["live-or-restart", "stop"],
+    ] as const)("is not migrated if no host has them: the policy %s", (move, order) => {
+      const master = drained(offering("sse"), offering("sse"), { move });
+      expect([receivers(master), master.orderTo(2)?.kind]).toEqual([[], order]);
+      if (order === "run")
+        expect(master.state.blocked["a"]?.message).toMatch(mentioning("host-model", "node 1", "avx"));
+    });
+  });
+
   it("does not restrict the other VMs of its host", () => {
     const master = cluster(otherModel, otherModel);
     hostOf(master, 2).change.hostCpuVms = ["b"];

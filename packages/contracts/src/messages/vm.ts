@@ -14,7 +14,8 @@ import { GuestHealthSchema } from "../vm/health.ts";
 import { HostGraceSchema } from "../vm/lease-grace.ts";
 import { UnnamedPortalSchema } from "../vm/portals.ts";
 import { CopyReportSchema } from "../vm/replication.ts";
-import { MigrationBandwidthSchema, MigrationProgressSchema, ProcessorSchema } from "../vm/migration.ts";
+import { MigrationBandwidthSchema, MigrationProgressSchema } from "../vm/migration.ts";
+import { ProcessorSchema } from "../vm/processors.ts";
 import {
   PlacementNameSchema,
   UnprotectedMarkSchema,
@@ -185,6 +186,8 @@ export const VmReportSchema = z.object({
    * processor.
    */
   hostCpuVms: z.array(VmIdSchema).optional(),
+  /** The running VMs with a `host-model` CPU, grouped by the features that the host of their start has given them. */
+  hostModels: z.array(z.object({ guestFlags: z.string(), vms: z.array(VmIdSchema) })).optional(),
   /** iSCSI portals that VMs here are connected to, but that neither their definitions nor the configuration name. */
   portals: z.array(UnnamedPortalSchema).optional(),
   /** What the target of a live migration must know about each instance's storage, by the name of the kind. */

@@ -1,7 +1,4 @@
-/**
- * What hosts report about live migrations and about their processors. See
- * docs/adr/0049-bound-live-migration-and-gate-ovs-ports.md.
- */
+/** What hosts report about live migrations. See docs/adr/0049-bound-live-migration-and-gate-ovs-ports.md. */
 import { z } from "zod";
 
 /** The largest bandwidth limit, in MiB/s. It is more than any network carries. */
@@ -23,30 +20,6 @@ export const MigrationProgressSchema = z.object({
   throttlePercent: count.describe("By how much QEMU slows the guest down so that the migration can end."),
 });
 export type MigrationProgress = z.infer<typeof MigrationProgressSchema>;
-
-export const ProcessorSchema = z.object({
-  /** The model's name and a digest of its features. Released versions answer `machine-discover` with this text alone. */
-  name: z.string(),
-  /** Vendor, family and model number. It is missing where only the name is known. */
-  model: z.string().optional(),
-  /** The feature flags, sorted and separated by blanks. */
-  flags: z.string().optional(),
-});
-export type Processor = z.infer<typeof ProcessorSchema>;
-
-/**
- * Explains why a running guest that uses the processor `source` unchanged (`host-passthrough`, `maximum`) cannot
- * continue on `target`, or returns null if it can. The target may have more features, because a kernel update adds
- * some, and hosts are updated one by one.
- */
-export function processorDifference(source: Processor, target: Processor): string | null {
-  if (source.name === target.name) return null;
-  if (source.model === undefined || source.model !== target.model || source.flags === undefined)
-    return `has another processor (${target.name})`;
-  const offered = new Set(target.flags?.split(" "));
-  const missing = source.flags.split(" ").filter((flag) => !offered.has(flag));
-  return missing.length === 0 ? null : `lacks the processor features ${missing.join(" ")}`;
-}
 
 /** libvirt's default range, which hosts that migrate VMs have open already. */
 export const MIGRATION_PORTS = { first: 49_152, last: 49_215 } as const;

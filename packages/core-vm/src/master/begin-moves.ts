@@ -209,10 +209,10 @@ function whyNotMoved(
   if (lacksWatchdog(context, to, record)) return "that node lacks the watchdog that it needs";
   if (isTooOld(context.known, to, record))
     return "that node runs an older version, which cannot fence the VM's storage";
-  const difference = goesLive(entry, record) ? unlikeHosts(context, entry).get(to) : undefined;
-  if (difference !== undefined && !restartsForProcessor(context, entry, newest, to))
-    return `${whyUnlike([[to, difference]])} (${restartHint(entry)})`;
-  const vm = planVmOf(context, { ...entry, tries: [] }, newest, difference !== undefined);
+  const unlike = goesLive(entry, record) ? whyUnlike(context, entry, to) : null;
+  if (unlike !== null && !restartsForProcessor(context, entry, newest, to))
+    return `${unlike} (${restartHint(entry)})`;
+  const vm = planVmOf(context, { ...entry, tries: [] }, newest, unlike !== null);
   // An operator may override the groups, so they are left out of this check.
   const reason = planFor(context, [vm], nodes, { ...policy, together: [], apart: [] }).left.get(entry.vm);
   if (reason !== undefined) return reason.message.replace(/\.$/, "");

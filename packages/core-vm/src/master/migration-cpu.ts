@@ -1,48 +1,76 @@
-/** Keeps a VM with a passed-through host CPU from migrating to a host on which the guest could crash. */
-import { type NodeId, processorDifference, quotedForShell, type Reason } from "@quorate/contracts";
+/** Keeps a VM whose CPU derives from its host's from migrating to a host that would refuse it, or on which it could crash. */
+import {
+  guestFlagsDifference,
+  type NodeId,
+  type Processor,
+  processorDifference,
+  quotedForShell,
+  type Reason,
+} from "@quorate/contracts";
 import type { PlanVm } from "../planner/planner.ts";
 import type { VmEntry, RelocatorContext } from "./state.ts";
 
-/**
- * Returns the CPU that the running VM depends on. Undefined if it depends on none, or its host's version does not
- * report it.
- */
-function neededProcessor({ state }: RelocatorContext, entry: VmEntry) {
-  const { owner } = entry.state;
-  const report = owner === null ? undefined : state.cluster.reports[owner];
-  return report?.hostCpuVms?.includes(entry.vm) === true ? report.processor : undefined;
+interface CpuNeed {
+  /** A clause that says why the VM depends on a processor. */
+  readonly why: string;
+  differenceTo(target: Processor): string | null;
+  canJudge(target: Processor | undefined): boolean;
+}
+
+/** Undefined if the running VM does not depend on a host's processor, or its host's version does not report that. */
+function needOf({ state }: RelocatorContext, { vm, state: { owner } }: VmEntry): CpuNeed | undefined {
+  const { processor, hostCpuVms, hostModels } =
+    (owner === null ? undefined : state.cluster.reports[owner]) ?? {};
+  if (processor !== undefined && hostCpuVms?.includes(vm) === true)
+    return {
+      why: "it uses its host's CPU model directly (host-passthrough or maximum)",
+      differenceTo: (target) => processorDifference(processor, target),
+      canJudge: (target) => target !== undefined,
+    };
+  const needed = hostModels?.find(({ vms }) => vms.includes(vm))?.guestFlags;
+  if (needed === undefined) return undefined;
+  return {
+    why: "it keeps the CPU of the host that started it (host-model)",
+    differenceTo: (target) => guestFlagsDifference(needed, target),
+    canJudge: (target) => target?.guestFlags !== undefined,
+  };
 }
 
 /** Returns the hosts whose CPU is known to be incompatible, each with the difference. */
 export function unlikeHosts(context: RelocatorContext, entry: VmEntry): ReadonlyMap<NodeId, string> {
-  const needed = neededProcessor(context, entry);
+  const need = needOf(context, entry);
   const unlike = new Map<NodeId, string>();
-  if (needed === undefined) return unlike;
+  if (need === undefined) return unlike;
   for (const node of context.nodes) {
     const offered = context.state.cluster.reports[node]?.processor;
-    const difference = offered === undefined ? null : processorDifference(needed, offered);
+    const difference =
+      offered === undefined || node === entry.state.owner ? null : need.differenceTo(offered);
     if (difference !== null) unlike.set(node, difference);
   }
   return unlike;
 }
 
 /**
- * Restricts a VM's placement to the hosts that a live migration may go to. A host of a released version reports no CPU
- * and ranks last: the source queries it before sending anything, and refuses unless its CPU is compatible.
+ * Restricts a VM's placement to the hosts that a live migration may go to. A host of a released version reports too
+ * little of its CPU and ranks last: the source or libvirt refuses it before any memory is sent, unless it is compatible.
  */
 export function forLiveMigration(context: RelocatorContext, entry: VmEntry, vm: PlanVm): PlanVm {
-  if (neededProcessor(context, entry) === undefined) return vm;
+  const need = needOf(context, entry);
+  if (need === undefined) return vm;
   const unlike = unlikeHosts(context, entry);
   const unknown = context.nodes.filter(
-    (node) => context.state.cluster.reports[node]?.processor === undefined,
+    (node) => !need.canJudge(context.state.cluster.reports[node]?.processor),
   );
   const only = (vm.only ?? context.nodes).filter((node) => !unlike.has(node));
   return { ...vm, only, avoid: [...vm.avoid, ...unknown] };
 }
 
-export function whyUnlike(unlike: Iterable<readonly [NodeId, string]>): string {
-  const hosts = [...unlike].map(([node, difference]) => `node ${node} ${difference}`);
-  return `it uses its host's CPU model directly (host-passthrough or maximum), and ${hosts.join(", ")}`;
+/** Explains why the VM cannot migrate to `to`, or to each incompatible host if none is named. Null if nothing is against it. */
+export function whyUnlike(context: RelocatorContext, entry: VmEntry, to?: NodeId): string | null {
+  const hosts = [...unlikeHosts(context, entry)].flatMap(([node, difference]) =>
+    (to ?? node) === node ? `node ${node} ${difference}` : [],
+  );
+  return hosts.length === 0 ? null : `${needOf(context, entry)?.why}, and ${hosts.join(", ")}`;
 }
 
 export function restartHint({ vm }: VmEntry): string {
@@ -51,13 +79,13 @@ export function restartHint({ vm }: VmEntry): string {
 
 /** Extends the planner's reason with the hosts that were excluded because of their CPU. */
 export function withProcessors(context: RelocatorContext, entry: VmEntry, reason: Reason): Reason {
-  const unlike = unlikeHosts(context, entry);
-  if (unlike.size === 0) return reason;
+  const why = whyUnlike(context, entry);
+  if (why === null) return reason;
   const isStopping =
     entry.state.owner !== null && context.state.cluster.reports[entry.state.owner]?.leaving === true;
   const hint = isStopping ? "" : ` ${restartHint(entry)}`;
   return {
     ...reason,
-    message: `${reason.message} It cannot migrate live everywhere: ${whyUnlike(unlike)}.${hint}`,
+    message: `${reason.message} It cannot migrate live everywhere: ${why}.${hint}`,
   };
 }

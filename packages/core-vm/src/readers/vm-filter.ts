@@ -50,8 +50,8 @@ export function withRelatedVms(readers: VmReaders, asked: ReadonlySet<VmId>): Re
 }
 
 /**
- * Returns what a report says about its host, these VMs and the copies of their storages. The processor is left out,
- * because its flags are larger than all the rest.
+ * Returns what a report says about its host, these VMs and the copies of their storages. The processors are left out,
+ * because their flags are larger than all the rest.
  */
 export function reportAbout(
   whole: VmReport,
@@ -62,6 +62,7 @@ export function reportAbout(
     unmanaged: _unmanaged,
     unmanagedElsewhere: _unmanagedElsewhere,
     processor: _processor,
+    hostModels: _hostModels,
     ...report
   } = whole;
   const isSelected = ({ vm }: { vm: string }) => vms.has(vm);

@@ -29,12 +29,6 @@ export function liveObstacles(live: string, parsed: VmDefinition): LiveObstacle[
   ];
 }
 
-/** Whether the guest sees this host's CPU unchanged, so that it can migrate only to an identical one. */
-export function needsSameProcessor(live: string): boolean {
-  const cpu = child(parseDomain(live, "the running VM"), "cpu");
-  return ["host-passthrough", "maximum"].includes(cpu?.getAttribute("mode") ?? "");
-}
-
 function obstacleOfDisk(name: string, disk: VmDisk, restart: string): LiveObstacle[] {
   const { target, kind, source, snapshotOf, standsOn } = disk;
   if (snapshotOf !== undefined) {

@@ -11,6 +11,8 @@ export class FakeResources implements HostResources {
   readonly unknown = new Set<string>();
   /** libvirt rejects the definitions that contain one of these. */
   readonly invalid = new Set<string>();
+  /** The processor features of each `<cpu>`, and of the host under the empty text. */
+  readonly cpus = new Map<string, string>();
   full: string | null = null;
   /** Why the host refuses to start an empty domain. */
   refusal: string | null = null;
@@ -41,6 +43,10 @@ export class FakeResources implements HostResources {
 
   async rejection(stored: string): Promise<string | null> {
     return this.invalid.values().find((text) => stored.includes(text)) ?? null;
+  }
+
+  async guestFlags(cpu = ""): Promise<string | null> {
+    return this.cpus.get(cpu) ?? null;
   }
 
   async fullDirectory(): Promise<string | null> {

@@ -28,6 +28,11 @@ export interface HostResources extends LibvirtObjects {
    * lack that may be the cause. Throws QuorateError if libvirt does not answer.
    */
   rejection(stored: string): Promise<string | null>;
+  /**
+   * Returns the processor features that libvirt can give a guest here, sorted and separated by blanks. With `cpu`, a
+   * `<cpu>` element, only those of that CPU. Null if libvirt lists none. Throws QuorateError.
+   */
+  guestFlags(cpu?: string): Promise<string | null>;
   /** The domains that a running Pacemaker manages. */
   pacemakerVms(): Promise<string[]>;
   /** Returns a directory that libvirt needs for a start and whose file system is full, or null. Throws QuorateError. */

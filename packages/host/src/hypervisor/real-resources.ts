@@ -10,6 +10,7 @@ import type { Requirement } from "../offers/types.ts";
 import { FileProbe, readKernelFacts, readLinkFacts } from "../offers/system-facts.ts";
 import { type HostFacts, verdictOn } from "../offers/verdicts.ts";
 import type { HostContext } from "../tools/host-context.ts";
+import { readGuestFlags } from "./guest-flags.ts";
 import type { HostResources } from "./host-resources.ts";
 import { virsh, type VirshOptions } from "./virsh.ts";
 import { isInContainer } from "../tools/host-mounts.ts";
@@ -58,6 +59,7 @@ export function createRealResources(context: HostContext, options: VirshOptions)
       return (await Promise.all(OBJECT_DIRECTORIES.map(changed))).join();
     },
     rejection: definitionChecker(context, options.uri, (requirements) => resources.check(requirements)),
+    guestFlags: (cpu) => readGuestFlags(context, { ...options, timeoutMs: CHECK_TIMEOUT_MS }, cpu),
     pacemakerVms: coalesced(() => pacemakerVms(context)),
     fullDirectory: () => findFullDirectory(context),
     testStart: () => testStart(context, options),

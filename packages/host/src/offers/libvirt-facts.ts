@@ -104,6 +104,7 @@ function capabilitiesOf(xml: string): Capabilities | null {
     firmware: /<enum name='firmware'(?:\/>|>([^]*?)<\/enum>)/,
     display: /<graphics supported='yes'>\s*<enum name='type'>([^]*?)<\/enum>/,
     TPM: /<tpm supported='yes'>[^]*?<enum name='backendModel'(?:\/>|>([^]*?)<\/enum>)/,
+    "Hyper-V feature": /<hyperv supported='yes'>\s*<enum name='features'>([^]*?)<\/enum>/,
     "CPU model": /<mode name='custom' supported='yes'>([^]*?)<\/mode>/,
   };
   const listed = Object.fromEntries(

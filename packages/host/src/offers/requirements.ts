@@ -3,9 +3,10 @@ import { createHash } from "node:crypto";
 import { isIP } from "node:net";
 import { posix } from "node:path";
 import type { NicLink } from "@quorate/contracts";
-import { type Element, XMLSerializer } from "@xmldom/xmldom";
+import type { Element } from "@xmldom/xmldom";
 import { parseDomain } from "../definition/parse-domain.ts";
 import { child, children, layersOf } from "../definition/disk-layers.ts";
+import { modelAndFeatures } from "../definition/guest-cpu.ts";
 import { networkOfNic } from "../definition/libvirt-networks.ts";
 import { volumeOf } from "../definition/libvirt-volumes.ts";
 import { attribute, descendant, devicesOf, textAt } from "../definition/xml-elements.ts";
@@ -20,6 +21,8 @@ const CHARACTER_DEVICES = ["serial", "parallel", "console", "channel", "redirdev
 const CREATED_AT_START = /^\/(var\/lib|(var\/)?run)\/libvirt\//;
 /** The protocols whose drivers are modules of QEMU. NBD is built in. */
 const MODULE_PROTOCOLS = ["iscsi", "rbd", "nfs", "gluster", "ssh", "http", "https", "ftp", "ftps"];
+/** These Hyper-V features are settings of QEMU, and need nothing of the host. */
+const ALWAYS_OFFERED = ["spinlocks", "vendor_id"];
 
 /** Names a requirement in messages between hosts. A host that does not know a key has not checked it. */
 export function requirementKey(requirement: Requirement): string {
@@ -91,15 +94,23 @@ function platform(domain: Element): Requirement[] {
       kind: "CPU model",
       name: textAt(cpu, "model"),
       platform: whole,
-      compared: comparedCpu(cpu),
+      compared: attribute(cpu, "check") === "none" ? "" : modelAndFeatures(cpu),
     });
+  for (const name of virtType === "kvm" ? hypervFeatures(domain) : [])
+    found.push({ kind: "Hyper-V feature", name, platform: whole });
   return found;
 }
 
-function comparedCpu(cpu: Element): string {
-  if (attribute(cpu, "check") === "none") return "";
-  const parts = ["model", "feature"].flatMap((tag) => children(cpu, tag));
-  return `<cpu mode='custom' match='exact'>${parts.map((each) => new XMLSerializer().serializeToString(each)).join("")}</cpu>`;
+/** The enlightenments without which QEMU does not start the guest. virt-install gives Windows all that its host has. */
+function hypervFeatures(domain: Element): string[] {
+  const all = descendant(domain, "features", "hyperv")?.childNodes ?? [];
+  return [...all].flatMap((node) =>
+    node.nodeType === node.ELEMENT_NODE &&
+    attribute(node as Element, "state") === "on" &&
+    !ALWAYS_OFFERED.includes(node.nodeName)
+      ? node.nodeName
+      : [],
+  );
 }
 
 function nics(domain: Element): Requirement[] {

@@ -27,7 +27,7 @@ export type Requirement = { readonly name: string } & (
   | { readonly kind: "block driver"; readonly platform: Platform }
   | { readonly kind: "emulator" | "KVM" | "machine type"; readonly platform: Platform }
   /** `name` is one of the values that libvirt lists for that kind. */
-  | { readonly kind: "firmware" | "display" | "TPM"; readonly platform: Platform }
+  | { readonly kind: "firmware" | "display" | "TPM" | "Hyper-V feature"; readonly platform: Platform }
   /** `compared`: the `<cpu>` that libvirt compares with the host's at a start; empty if it does not. */
   | { readonly kind: "CPU model"; readonly platform: Platform; readonly compared: string }
 );

@@ -11,7 +11,7 @@ import type { Platform, Requirement, Verdict } from "./types.ts";
 
 /** What libvirt's `domcapabilities` lists for a platform. A list that this libvirt does not print is missing. */
 export type Capabilities = Partial<
-  Record<"firmware" | "display" | "TPM" | "CPU model", readonly string[]>
+  Record<"firmware" | "display" | "TPM" | "CPU model" | "Hyper-V feature", readonly string[]>
 > & {
   /** The emulator's program. */
   readonly path: string;
@@ -144,6 +144,7 @@ export function verdictOn(requirement: Requirement, facts: HostFacts): Verdict |
     case "firmware":
     case "display":
     case "CPU model":
+    case "Hyper-V feature":
       return emulators && onPlatform(requirement, emulators);
     case "TPM":
       return emulators && kernel && onTpm(onPlatform(requirement, emulators), kernel);
@@ -332,6 +333,11 @@ const PLATFORM_LACKS = {
     lacks(
       `the CPU model ${name}`,
       "Give the VM a CPU model and features that every host has (virsh hypervisor-cpu-baseline), and define it again.",
+    ),
+  "Hyper-V feature": (name: string) =>
+    lacks(
+      `the Hyper-V feature ${name}`,
+      `Remove <${name}> from <hyperv> in the VM's definition, and define it again.`,
     ),
 };
 

@@ -13,6 +13,7 @@ import {
   vmNumber,
   prepareDefinition,
   readDefinition,
+  runningCpu,
   tapName,
 } from "../../src/index.ts";
 import { libvirtAccount, OWNED_DIRECTORIES } from "../../src/hypervisor/libvirt-account.ts";
@@ -227,6 +228,39 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
       const lacks = lack === null ? [] : [expect.stringMatching(lack)];
       expect.soft({ xml, starts, lacks: lacksOf(xml) }).toEqual({ xml, starts: lack === null, lacks });
     }
+  });
+
+  it("list the processor features of the host, and of a running guest", async () => {
+    const { hypervisor } = host(1);
+    const cpu = "<cpu mode='host-model'><feature policy='disable' name='avx2'/></cpu>";
+    await hypervisor.start(
+      "a",
+      prepareDefinition(definitionOf("a", 1).replace("<devices>", `${cpu}$&`), { number: 1 }),
+    );
+    const [live] = await hypervisor.live(["a"]);
+    await hypervisor.destroy("a");
+    const ofHost = (await hypervisor.resources.guestFlags())?.split(" ");
+    const ofGuest = (await hypervisor.resources.guestFlags(runningCpu(live?.xml ?? "") ?? ""))?.split(" ");
+    // The first belongs to the model, and libvirt lists the second beside it.
+    expect(ofHost).toEqual(expect.arrayContaining(["avx2", "la57"]));
+    expect(ofGuest).toEqual(ofHost?.filter((flag) => flag !== "avx2"));
+  });
+
+  it("list the Hyper-V features of the host", async () => {
+    const features =
+      "<features><hyperv><evmcs state='on'/><ipi state='off'/><spinlocks state='on' retries='8191'/></hyperv></features>";
+    const xml = definitionOf("a", 1)
+      .replace("type='qemu'", "type='kvm'")
+      .replace(/<features>.*<\/features>/s, "")
+      .replace("<devices>", `${features}$&`);
+    // The test has no KVM, so it asks what the emulator offers, which is next to none of them.
+    const requirements = [...requirementsOf(xml).values()].flatMap((each) =>
+      each.kind === "Hyper-V feature" ? { ...each, platform: { ...each.platform, virtType: "qemu" } } : [],
+    );
+    const verdicts = await host(1).hypervisor.resources.check(
+      new Map(requirements.map((each) => [each.name, each])),
+    );
+    expect(Object.fromEntries(verdicts)).toEqual({ evmcs: expect.objectContaining({ has: false }) });
   });
 
   it("let the printed command remove a definition with a snapshot, which its image keeps", async () => {

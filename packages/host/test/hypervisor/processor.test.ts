@@ -1,6 +1,6 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { processorDifference } from "@quorate/contracts";
+import { processorDifference, withPeersHostFlags } from "@quorate/contracts";
 import { temporaryDirectory } from "@quorate/testing";
 import { expect, it, onTestFinished } from "vitest";
 import { hostProcessor } from "../../src/index.ts";
@@ -25,6 +25,27 @@ it("accepts a processor that has the same design and lacks no feature", async ()
   expect(await fits("Gold 6248", 85, "rtm avx sse md_clear")).toBe(true);
   expect(await fits("Gold 6230", 85, "sse avx")).toBe(false);
   expect(await fits("Gold 6330", 106, "sse avx rtm")).toBe(false);
+});
+
+it("accepts the same processor under Debian 13's kernel and with other firmware settings", async () => {
+  const old = await processorOf("Gold 6230", 85, "sse avx invpcid_single ibpb_exit_to_user hwp intel_ppin");
+  expect(processorDifference(old, await processorOf("Gold 6230", 85, "sse avx"))).toBeNull();
+});
+
+it("goes by libvirt's features where both hosts have them", async () => {
+  const own = { ...(await processorOf("Gold 6230", 85, "sse vmx future")), guestFlags: "sse vmx" };
+  const otherKernel = await processorOf("Gold 6230", 85, "sse vmx");
+  expect(processorDifference(own, { ...otherKernel, guestFlags: "gds-no sse vmx" })).toBeNull();
+  expect(processorDifference(own, otherKernel)).toContain("future");
+  expect(processorDifference(own, { ...own, guestFlags: "sse" })).toContain("vmx");
+  expect(processorDifference(own, { ...own, name: "Gold 6330", model: "another" })).not.toBeNull();
+});
+
+it("reports the flags that a released source requires, as far as no guest sees them", async () => {
+  const own = await processorOf("Gold 6230", 85, "sse");
+  const released = await processorOf("Gold 6230", 85, "avx invpcid_single sse");
+  expect(withPeersHostFlags(own, [released, released])).toEqual({ ...own, flags: "invpcid_single sse" });
+  expect(withPeersHostFlags(own, [{ ...released, guestFlags: "avx sse" }])).toEqual(own);
 });
 
 it("compares with a released version by name only, in the released format", async () => {

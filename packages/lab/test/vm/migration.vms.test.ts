@@ -166,18 +166,23 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
     await succeeds(to, "vm", "stop", "vm1");
   });
 
-  it("does not go to a host whose processor lacks a feature, and a drain chooses the other one", async () => {
+  it("does not go to a host whose libvirt lacks a feature, and a drain chooses one whose kernel names fewer", async () => {
     const { from, to, third } = await hosts();
+    const edit = (id: number, path: string, script: string) =>
+      product.shell(id, `sed "${script}" ${path} > "/tmp/$$"; mount --bind "/tmp/$$" ${path}`);
+    await edit(to, "/usr/share/libvirt/cpu_map/x86_features.xml", "s/'pks'/'another'/");
     await product.shell(
       to,
-      "sed 's/ sse2 / /' /proc/cpuinfo > /tmp/cpuinfo; mount --bind /tmp/cpuinfo /proc/cpuinfo",
+      'pid=$(cat /run/libvirtd.pid); kill "$pid"; tail -s 0.1 --pid "$pid" -f /dev/null',
     );
-    await product.lab.signalNamed(to, "failover-actuator", "SIGKILL");
-    await product.converged();
-    const restarted = async () => (await product.quorate(to, "vm", "list")).code;
-    await expect.poll(restarted, POLL).toBe(0);
-    const { stderr } = await move(from, to);
-    expect(stderr).toContain("lacks the processor features sse2");
+    for (const id of [to, third]) {
+      await edit(id, "/proc/cpuinfo", "s/ sse2 / /");
+      await product.lab.signalNamed(id, "failover-actuator", "SIGKILL");
+      await product.converged();
+      await expect.poll(async () => (await product.quorate(id, "vm", "list")).code, POLL).toBe(0);
+    }
+    // Until libvirt has answered there, the kernel's flag is the reason.
+    await expect.poll(async () => (await move(from, to)).stderr, POLL).toContain("features pks");
     await succeeds(from, "node", "drain", String(from), "--for", "1h");
     expect((await busy()).node).toBe(third);
   });

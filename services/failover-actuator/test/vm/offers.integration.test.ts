@@ -157,7 +157,13 @@ describe("the bridge of a libvirt network", () => {
     const none = async () => null;
     const resources: HostResources = {
       ...{ network: none, pool: none, volumePath: none, changeStamp: async () => "" },
-      ...{ fullDirectory: none, rejection: none, pacemakerVms: async () => [], testStart: none },
+      ...{
+        fullDirectory: none,
+        rejection: none,
+        pacemakerVms: async () => [],
+        testStart: none,
+        guestFlags: none,
+      },
       check: async () => new Map([["key", verdict]]),
     };
     const own = new OwnOffer(resources);
@@ -232,6 +238,7 @@ describe("the summary of offers", () => {
           fullDirectory: none,
           rejection: none,
           pacemakerVms: async () => [],
+          guestFlags: async () => null,
           testStart: none,
         },
         changeStamp: async () => "",

@@ -1,6 +1,7 @@
 import type { Processor, VmRecord, VmReport } from "@quorate/contracts";
-import { hostProcessor, vmNumber, prepareDefinition } from "@quorate/host";
+import { hostProcessor, vmNumber, prepareDefinition, runningCpu } from "@quorate/host";
 import { createFakeHypervisor, FakeVms } from "@quorate/host/fakes";
+import { until } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { Migrations, type MigrationsOptions } from "../../src/vm/migration/migrations.ts";
 import { Processors, type ProcessorsOptions } from "../../src/vm/migration/processors.ts";
@@ -23,14 +24,16 @@ async function hostWith(xml: string, peer: Peer) {
     return { domains: [], processor: peer.answers };
   };
   const known = { xml };
+  const report =
+    peer !== "silent" && "reports" in peer ? ({ processor: peer.reports } as VmReport) : undefined;
   const options = {
     bus: { nodeId: 4, request },
     hypervisor,
     definitions: { peek: () => known, find: async () => known },
     tunnels: { open: async () => null, cancel: () => {} },
     targetOf: () => ({ address: "there", port: 1 }),
-    reportOf: () =>
-      peer !== "silent" && "reports" in peer ? ({ processor: peer.reports } as VmReport) : undefined,
+    reportOf: () => report,
+    reports: () => ({ 8: report }),
     recordOf: () => null,
     bandwidthMibPerS: () => undefined,
     logReason: () => {},
@@ -39,7 +42,7 @@ async function hostWith(xml: string, peer: Peer) {
   };
   const processors = new Processors(options as unknown as ProcessorsOptions);
   const migrations = new Migrations({ ...options, processors } as unknown as MigrationsOptions);
-  return { migrations, processors, there };
+  return { migrations, processors, there, resources: here.resources };
 }
 
 const isAccepted = (act: Promise<void>) =>
@@ -74,5 +77,30 @@ describe("a host compares processors itself, whatever the master has ordered", (
       const record = { vm: "vm1", definition: "digest" } as VmRecord;
       expect(await isAccepted(processors.checkArrival(record, 8)), JSON.stringify(peer)).toBe(isReceived);
     }
+  });
+});
+
+describe("a host reports", () => {
+  const records = [{ vm: "vm1", definition: "digest", released: null }];
+  const running = { records, copies: [{ vm: "vm1", state: "running" }], memoryMib: 1024 } as VmReport;
+
+  it("the features of a host-model guest that it lists itself, for as long as the guest runs", async () => {
+    const xml = PLAIN.replace("<devices>", "<cpu mode='host-model'><model>EPYC</model></cpu><devices>");
+    const { processors, resources } = await hostWith(xml, "silent");
+    resources.cpus.set("", "avx avx2 sse").set(runningCpu(xml) ?? "?", "avx sse topoext");
+    await until("libvirt has answered", () => processors.reported(running).hostModels !== undefined);
+    expect(processors.reported(running)).toEqual({
+      processor: { ...OWN, guestFlags: "avx avx2 sse" },
+      hostModels: [{ guestFlags: "avx sse", vms: ["vm1"] }],
+    });
+    expect(processors.reported({ ...running, copies: [] }).hostModels).toBeUndefined();
+  });
+
+  it("a released peer's kernel flag that no guest sees", async () => {
+    const { processors } = await hostWith(PLAIN, {
+      reports: { ...OWN, name: "older", flags: "tdx_host_platform" },
+    });
+    await until("the processor is read", () => processors.reported(running).processor !== undefined);
+    expect(processors.reported(running).processor?.flags?.split(" ")).toContain("tdx_host_platform");
   });
 });

@@ -1,4 +1,5 @@
 import {
+  type InstanceState,
   type NodeId,
   type Processor,
   processorDifference,
@@ -7,17 +8,25 @@ import {
   type VmId,
   type VmRecord,
   type VmReport,
+  withPeersHostFlags,
 } from "@quorate/contracts";
-import { hostProcessor, type Hypervisor, needsSameProcessor } from "@quorate/host";
+import { hostProcessor, type Hypervisor, needsSameProcessor, usesHostModel } from "@quorate/host";
 import type { Bus } from "@quorate/runtime";
 import type { Definitions } from "../inventory/definitions.ts";
+import { GuestFlags } from "./guest-flags.ts";
 
 export interface ProcessorsOptions {
   readonly bus: Pick<Bus, "request" | "nodeId">;
-  readonly hypervisor: Pick<Hypervisor, "live">;
+  readonly hypervisor: Pick<Hypervisor, "live" | "resources">;
   readonly definitions: Pick<Definitions, "peek" | "find">;
-  reportOf(node: NodeId): VmReport | undefined;
+  reports(): Readonly<Record<NodeId, VmReport | undefined>>;
+  logFailure(error: unknown): void;
 }
+
+type CpuMode = "unchanged" | "host-model" | "named";
+
+/** In these states libvirt has fixed the instance's CPU. */
+const HAS_CPU: readonly InstanceState[] = ["running", "paused", "migrating"];
 
 /**
  * A host of a released version reports its processor only together with all of libvirt's definitions, which is slow.
@@ -27,38 +36,60 @@ const DISCOVER_TIMEOUT_MS = 15_000;
 /** Makes sure that a live-migrated guest can run on the other host's processor. */
 export class Processors {
   readonly #options: ProcessorsOptions;
-  /** Whether a definition gives the guest its host's processor. The XML is parsed once, not for each report. */
-  readonly #usesHostCpu = new WeakMap<object, boolean>();
+  /** How a definition's CPU depends on the host's. The XML is parsed once, not for each report. */
+  readonly #modes = new WeakMap<object, CpuMode>();
   readonly #processor = hostProcessor();
+  readonly #guestFlags: GuestFlags;
   #known: Processor | undefined;
 
   constructor(options: ProcessorsOptions) {
     this.#options = options;
+    this.#guestFlags = new GuestFlags(options.hypervisor, (error) => options.logFailure(error));
     void this.#processor.then((processor) => (this.#known = processor));
   }
 
   /** The report fields that a master needs to choose a target with a compatible processor. */
-  reported({ records }: Pick<VmReport, "records">): Pick<VmReport, "processor" | "hostCpuVms"> {
+  reported({
+    records,
+    copies,
+    memoryMib,
+  }: Pick<VmReport, "records" | "copies" | "memoryMib">): Pick<
+    VmReport,
+    "processor" | "hostCpuVms" | "hostModels"
+  > {
     if (this.#known === undefined) return {};
-    const hostCpuVms = records.flatMap((record) => {
-      const definition =
-        record.released === null ? this.#options.definitions.peek(runsWith(record)) : undefined;
-      return definition !== undefined && this.#needsHostCpu(definition) ? [record.vm] : [];
-    });
-    return { processor: this.#known, ...(hostCpuVms.length === 0 ? {} : { hostCpuVms }) };
+    const { definitions, reports, bus } = this.#options;
+    const vmsWith = (mode: CpuMode) =>
+      records.flatMap((record) => {
+        const definition = record.released === null ? definitions.peek(runsWith(record)) : undefined;
+        return definition !== undefined && this.#modeOf(definition) === mode ? record.vm : [];
+      });
+    const running = new Set(copies.flatMap(({ vm, state }) => (HAS_CPU.includes(state) ? vm : [])));
+    // A host has no capacity until its libvirt has answered, and one without libvirt never has.
+    if (memoryMib > 0)
+      this.#guestFlags.follow(new Set(vmsWith("host-model").filter((vm) => running.has(vm))));
+    const peers = Object.values(reports()).flatMap((report) =>
+      report?.node === bus.nodeId ? [] : (report?.processor ?? []),
+    );
+    const [hostCpuVms, { hostModels }] = [vmsWith("unchanged"), this.#guestFlags];
+    return {
+      processor: withPeersHostFlags(this.#withGuestFlags(this.#known), peers),
+      ...(hostCpuVms.length === 0 ? {} : { hostCpuVms }),
+      ...(hostModels.length === 0 ? {} : { hostModels }),
+    };
   }
 
   /** Checks an outgoing migration by the live XML, because an older master does not compare processors. */
   async checkDeparture(vm: VmId, to: NodeId): Promise<void> {
     const [live] = await this.#options.hypervisor.live([vm]);
     if (live !== undefined && needsSameProcessor(live.xml))
-      refuseUnlike(vm, to, await this.#processor, await this.#processorOf(vm, to));
+      refuseUnlike(vm, to, this.#withGuestFlags(await this.#processor), await this.#processorOf(vm, to));
   }
 
   /** Checks an incoming migration. A source of a released version does not compare processors, so the target does. */
   async checkArrival(record: VmRecord, from: NodeId): Promise<void> {
-    if (this.#options.reportOf(from)?.processor !== undefined) return;
-    if (!this.#needsHostCpu(await this.#options.definitions.find(runsWith(record), [from]))) return;
+    if (this.#options.reports()[from]?.processor !== undefined) return;
+    if (this.#modeOf(await this.#options.definitions.find(runsWith(record), [from])) !== "unchanged") return;
     refuseUnlike(
       record.vm,
       this.#options.bus.nodeId,
@@ -67,18 +98,24 @@ export class Processors {
     );
   }
 
-  #needsHostCpu(definition: { readonly xml: string }): boolean {
-    let needs = this.#usesHostCpu.get(definition);
-    if (needs === undefined) {
-      needs = /host-passthrough|maximum/.test(definition.xml) && needsSameProcessor(definition.xml);
-      this.#usesHostCpu.set(definition, needs);
+  #modeOf(definition: { readonly xml: string }): CpuMode {
+    let mode = this.#modes.get(definition);
+    if (mode === undefined) {
+      const { xml } = definition;
+      mode = needsSameProcessor(xml) ? "unchanged" : usesHostModel(xml) ? "host-model" : "named";
+      this.#modes.set(definition, mode);
     }
-    return needs;
+    return mode;
+  }
+
+  #withGuestFlags(processor: Processor): Processor {
+    const guestFlags = this.#guestFlags.ofHost;
+    return guestFlags === null ? processor : { ...processor, guestFlags };
   }
 
   async #processorOf(vm: VmId, node: NodeId): Promise<Processor> {
-    const { bus, reportOf } = this.#options;
-    const reported = reportOf(node)?.processor;
+    const { bus, reports } = this.#options;
+    const reported = reports()[node]?.processor;
     if (reported !== undefined) return reported;
     const answer = await bus
       .request("failover-actuator", "machine-discover", node, {}, DISCOVER_TIMEOUT_MS)

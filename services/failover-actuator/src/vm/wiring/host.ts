@@ -95,7 +95,13 @@ export function createHostParts(
     return order?.kind === "incoming" && order.from === from;
   });
   const reportOf = (other: NodeId) => later().vmLoop.cluster.reports[other];
-  const processors = new Processors({ bus, hypervisor, definitions, reportOf });
+  const processors = new Processors({
+    bus,
+    hypervisor,
+    definitions,
+    reports: () => later().vmLoop.cluster.reports,
+    logFailure: (error) => logFailure(error, "the processor's features are not known"),
+  });
   const migrations = new Migrations({
     processors,
     hypervisor,

@@ -1,0 +1,86 @@
+/** Whether a running guest can continue on another host's processor. See docs/adr/0098-compare-processors-as-libvirt-sees-them.md. */
+import { z } from "zod";
+
+export const ProcessorSchema = z.object({
+  /** The model's name and a digest of its features. Released versions answer `machine-discover` with this text alone. */
+  name: z.string(),
+  /** Vendor, family and model number. It is missing where only the name is known. */
+  model: z.string().optional(),
+  /** The kernel's feature flags, sorted and separated by blanks. See also `withPeersHostFlags`. */
+  flags: z.string().optional(),
+  /**
+   * The features that libvirt can give a guest, in the same form but by libvirt's names. It is missing on ARM, until
+   * libvirt has answered, and in released versions.
+   */
+  guestFlags: z.string().optional(),
+});
+export type Processor = z.infer<typeof ProcessorSchema>;
+
+/** Kernel flags that no guest sees. They vary with the firmware's settings and the kernel's version. */
+const HOST_FLAGS: ReadonlySet<string> = new Set(
+  [
+    // What the kernel does. Linux 6.1 prints the first two, and 6.12 does not.
+    "invpcid_single ibpb_exit_to_user pti split_lock_detect tsc_known_freq tdx_host_platform",
+    // Power and heat.
+    "acc_power aperfmperf cpb cppc dtherm epb est hfi hw_pstate ida pln proc_feedback pts rapl tm2",
+    "hwp hwp_act_window hwp_epp hwp_notify hwp_pkg_req",
+    // Shares of the cache and of the memory's bandwidth.
+    "cat_l2 cat_l3 cdp_l2 cdp_l3 cqm cqm_llc cqm_mbm_local cqm_mbm_total cqm_occup_llc mba rdt_a",
+    // The platform.
+    "amd_ppin intel_ppin dca sdbg sme smx tme",
+  ].flatMap(flagsOf),
+);
+
+/** libvirt 11 names some eighty more features than libvirt 9. */
+const MOST_NAMED = 8;
+
+/**
+ * Explains why a running guest that uses the processor `source` unchanged (`host-passthrough`, `maximum`) cannot
+ * continue on `target`, or returns null if it can. The target may have more features, because an update adds some, and
+ * hosts are updated one by one.
+ */
+export function processorDifference(source: Processor, target: Processor): string | null {
+  const isSame = source.name === target.name;
+  if (!isSame && (source.model === undefined || source.model !== target.model || source.flags === undefined))
+    return `has another processor (${target.name})`;
+  if (source.guestFlags !== undefined && target.guestFlags !== undefined)
+    return guestFlagsDifference(source.guestFlags, target);
+  if (isSame) return null;
+  const missing = missingFrom(target.flags, source.flags).filter((flag) => !HOST_FLAGS.has(flag));
+  return missing.length === 0 ? null : `lacks the processor features ${listed(missing)}`;
+}
+
+/** Explains which of a running guest's features `target` cannot give it. Returns null if there are none, or that is unknown. */
+export function guestFlagsDifference(needed: string, { guestFlags }: Processor): string | null {
+  const missing = guestFlags === undefined ? [] : missingFrom(guestFlags, needed);
+  return missing.length === 0 ? null : `cannot give a guest the processor features ${listed(missing)}`;
+}
+
+/**
+ * A source or master of a released version requires all of the source's kernel flags on the target. So a host reports
+ * those of such peers that no guest sees as its own, or it could take no guest from them after an upgrade of its kernel.
+ */
+export function withPeersHostFlags(own: Processor, peers: readonly Processor[]): Processor {
+  if (own.flags === undefined) return own;
+  const added = peers
+    .filter(
+      ({ name, model, guestFlags }) => guestFlags === undefined && name !== own.name && model === own.model,
+    )
+    .flatMap(({ flags }) => missingFrom(own.flags, flags).filter((flag) => HOST_FLAGS.has(flag)));
+  if (added.length === 0) return own;
+  return { ...own, flags: [...flagsOf(own.flags), ...new Set(added)].sort().join(" ") };
+}
+
+function missingFrom(offered: string | undefined, needed: string | undefined): string[] {
+  const has = new Set(flagsOf(offered ?? ""));
+  return flagsOf(needed ?? "").filter((flag) => !has.has(flag));
+}
+
+function flagsOf(text: string): string[] {
+  return text === "" ? [] : text.split(" ");
+}
+
+function listed(flags: readonly string[]): string {
+  const more = flags.length - MOST_NAMED;
+  return flags.slice(0, MOST_NAMED).join(" ") + (more > 0 ? ` and ${more} more` : "");
+}

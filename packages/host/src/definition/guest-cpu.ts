@@ -1,0 +1,34 @@
+/** Reads how a guest's CPU depends on its host's. */
+import { type Element, XMLSerializer } from "@xmldom/xmldom";
+import { child, children } from "./disk-layers.ts";
+import { parseDomain } from "./parse-domain.ts";
+import { attribute, textAt } from "./xml-elements.ts";
+
+/** Whether the guest sees its host's CPU unchanged, so that it can migrate only to an identical one. */
+export function needsSameProcessor(xml: string): boolean {
+  return (
+    /host-passthrough|maximum/.test(xml) &&
+    ["host-passthrough", "maximum"].includes(attribute(cpuOf(xml), "mode"))
+  );
+}
+
+/** Whether libvirt fixes the guest's CPU at each start, as the best model that the host has. */
+export function usesHostModel(xml: string): boolean {
+  return xml.includes("host-model") && attribute(cpuOf(xml), "mode") === "host-model";
+}
+
+/** The model and features of a running guest's CPU, or null if it has no model. */
+export function runningCpu(live: string): string | null {
+  const cpu = cpuOf(live);
+  return cpu === null || textAt(cpu, "model") === "" ? null : modelAndFeatures(cpu);
+}
+
+/** A `<cpu>` for libvirt's comparisons, without the topology and whatever else does not concern them. */
+export function modelAndFeatures(cpu: Element): string {
+  const parts = ["model", "feature"].flatMap((tag) => children(cpu, tag));
+  return `<cpu mode='custom' match='exact'>${parts.map((each) => new XMLSerializer().serializeToString(each)).join("")}</cpu>`;
+}
+
+function cpuOf(xml: string): Element | null {
+  return child(parseDomain(xml, "the running VM"), "cpu");
+}
