@@ -35,6 +35,7 @@ export const vmPackages = [
     name: "libvirt-daemon-driver-storage-iscsi-direct",
     why: "a storage pool whose volumes are network disks",
   },
+  { name: "libvirt-l10n", why: "translates the messages of one libvirtd in the tests" },
   {
     name: "openvswitch-switch",
     why: "runs in a guest, where the gate holds its ports; never started on this computer",

@@ -5,9 +5,10 @@ import type { DomainCommand } from "./virsh.ts";
 /** Runs a virsh command on the guest's domain. It returns null if that is not running. */
 type Run = (command: DomainCommand) => Promise<string | null>;
 
-/** The agent's own words, which are always English, while it refuses commands because the file systems are frozen. */
-const FROZEN = /frozen state/;
-const REFUSED_BY_AGENT = /has been disabled/;
+/** Every probe of a hung agent waits this long too. */
+const PING_AGAIN_S = 2;
+/** This is libvirt's own limit for an agent. */
+const ANSWER_S = 5;
 
 const SAME_TIME_S = 5;
 const AGENT_CONNECTED = /name='org\.qemu\.guest_agent\.0' state='connected'/;
@@ -25,9 +26,32 @@ async function askAgent(run: Run, ...flags: string[]): Promise<string | null> {
   }
 }
 
+/**
+ * Returns whether the guest's file systems are frozen, or null if the agent does not say. It refuses most commands while
+ * they are, in the same words as one that it is configured to refuse. Only ask after a failure: this taints the domain.
+ */
+async function isFrozen(run: Run, timeoutS: number): Promise<boolean | null> {
+  const command = JSON.stringify({ execute: "guest-fsfreeze-status" });
+  try {
+    const answer = await run((domain) => [
+      "qemu-agent-command",
+      domain,
+      "--timeout",
+      String(timeoutS),
+      command,
+    ]);
+    return answer === null ? null : /"return":\s*"frozen"/.test(answer);
+  } catch (error) {
+    if (!(error instanceof QuorateError) || error.code === "HYPERVISOR_DOWN") throw error;
+    return null;
+  }
+}
+
 export async function pingAgent(run: Run): Promise<string | null> {
   const failure = await askAgent(run);
-  return failure !== null && REFUSED_BY_AGENT.test(failure) ? null : failure;
+  // An agent that refuses a command is alive. Its words, which are never translated, spare the domain the taint.
+  if (failure === null || failure.includes("has been disabled")) return null;
+  return (await isFrozen(run, PING_AGAIN_S)) === null ? failure : null;
 }
 
 /** Returns the operation of the domain's job in virsh's words, such as `Backup`, or null if it has none. */
@@ -42,8 +66,10 @@ export async function signOfBackup(run: Run): Promise<string | null> {
   if (job !== null) return `libvirt runs a job for it (${job})`;
   const xml = (await run((domain) => ["dumpxml", domain])) ?? "";
   if (xml.includes("<mirror ")) return "libvirt is copying or merging one of its disks";
-  const isFrozen = AGENT_CONNECTED.test(xml) && FROZEN.test((await askAgent(run)) ?? "");
-  return isFrozen ? "its file systems are frozen, as for a backup" : null;
+  const hasRefused = AGENT_CONNECTED.test(xml) && (await askAgent(run)) !== null;
+  return hasRefused && (await isFrozen(run, ANSWER_S)) === true
+    ? "its file systems are frozen, as for a backup"
+    : null;
 }
 
 /**

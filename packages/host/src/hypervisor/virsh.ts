@@ -6,7 +6,10 @@ import { runTool, toolFailed } from "../tools/run-tool.ts";
 /** virsh's own messages, always in English, which show that its connection to libvirtd broke during the commands. */
 const CONNECTION_LOST = /Disconnected from|Failed to reconnect|Reconnected to the hypervisor/;
 
-/** Maps libvirt's error messages to a code and a hint. The first match wins. */
+/**
+ * Maps libvirt's error messages to a code and a hint. The first match wins. libvirtd translates its own messages into
+ * the host's language, so only HYPERVISOR_DOWN, which comes from virsh, may decide anything.
+ */
 const knownErrors = (
   daemon = libvirtDaemon(),
 ): readonly (readonly [RegExp, QuorateError["code"], string])[] => [
@@ -85,6 +88,10 @@ const knownErrors = (
 /** QEMU waits for such a server without a timeout, and libvirt waits for QEMU. */
 const STORAGE_HANGS =
   "The VM's storage may accept the connection without serving it: an NFS 4 server opens no file for up to 90 s after its restart, and qemu-nbd serves only one client unless it runs with --shared=0 --persistent (nbd.md in the manual).";
+
+/** The hosts check a definition's requirements without reading a message. */
+const UNKNOWN_REFUSAL =
+  "If this host lacks something that the VM needs, this shows what to do: quorate vm list";
 
 export const SYSTEM_URI = "qemu:///system";
 
@@ -186,7 +193,9 @@ export function linesOf(text: string): string[] {
 }
 
 export function toVirshError(command: string, message: string): QuorateError {
-  const [, code, hint] = knownErrors().find(([pattern]) => pattern.test(message)) ?? [];
+  const known = knownErrors().find(([pattern]) => pattern.test(message));
+  const [, code, hint] =
+    known ?? (command === "create" ? [null, "TOOL_FAILED" as const, UNKNOWN_REFUSAL] : []);
   const line = message.split("\n").join(" ");
   if (code === undefined || hint === undefined) return toolFailed("virsh", `${command}: ${line}`);
   // The message must end with a full stop, because other sentences follow it in the status and the log.

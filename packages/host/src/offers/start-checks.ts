@@ -2,7 +2,7 @@
 import { tmpdir } from "node:os";
 import { QuorateError } from "@quorate/contracts";
 import { START_TEST_DOMAIN } from "../hypervisor/test-domains.ts";
-import { virsh, type VirshOptions } from "../hypervisor/virsh.ts";
+import { linesOf, virsh, type VirshOptions } from "../hypervisor/virsh.ts";
 import { withFile } from "../hypervisor/with-file.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { runTool } from "../tools/run-tool.ts";
@@ -33,21 +33,19 @@ export async function findFullDirectory(context: HostContext): Promise<string | 
 
 /**
  * Starts a paused domain without devices, which libvirt destroys when virsh exits. Returns libvirt's refusal, or null.
- * Throws QuorateError if libvirt does not answer.
+ * Throws QuorateError if libvirt does not answer, or the domain of the last test is not gone yet.
  */
 export async function testStart(context: HostContext, { uri }: VirshOptions): Promise<string | null> {
   const options = { uri, timeoutMs: START_TIMEOUT_MS };
+  if (linesOf(await virsh(context, options, ["list", "--name"])).includes(START_TEST_DOMAIN))
+    throw new QuorateError("MACHINE_EXISTS", "The domain of the last test has not ended yet.", "Try again.");
   try {
     await withFile(EMPTY_DOMAIN, (path) =>
       virsh(context, options, ["create", path, "--paused", "--autodestroy"]),
     );
     return null;
   } catch (error) {
-    // The domain of the test before may not be gone yet.
-    if (
-      error instanceof QuorateError &&
-      ["HYPERVISOR_DOWN", "TOOL_MISSING", "MACHINE_EXISTS"].includes(error.code)
-    )
+    if (error instanceof QuorateError && ["HYPERVISOR_DOWN", "TOOL_MISSING"].includes(error.code))
       throw error;
     // A real start writes such a file too, so a failure of that counts as a refusal.
     const message = error instanceof Error ? error.message : String(error);

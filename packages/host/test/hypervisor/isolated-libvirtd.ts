@@ -53,6 +53,12 @@ echo "$NAME" > /proc/sys/kernel/hostname
 ip link set lo up
 ip link add vmbr0 type bridge
 ip link set vmbr0 up
+if [ -n "$GERMAN" ]; then
+  # Only the name of the locale selects the messages, so none has to be generated.
+  mkdir "$WORK/locales"
+  cp -r /usr/lib/locale/C.utf8 "$WORK/locales/de_DE.UTF-8"
+  export LOCPATH="$WORK/locales" LC_ALL=de_DE.UTF-8
+fi
 libvirtd --listen &
 echo $! > "$WORK/libvirtd.pid"
 echo "pid $$ libvirtd $!"
@@ -74,14 +80,14 @@ export interface OwnLibvirtd {
 let counter = 0;
 
 /** Starts an isolated libvirtd, and resolves when it answers. */
-export async function startLibvirtd(): Promise<OwnLibvirtd> {
+export async function startLibvirtd({ isGerman = false } = {}): Promise<OwnLibvirtd> {
   counter += 1;
   const name = `own${counter}`;
   const work = temporaryDirectory();
   const script = join(work, "run.sh");
   // Libvirt treats a migration to a host with the same UUID or name as a migration to itself.
   const text = SCRIPT.replaceAll("$WORK", join(work, "root")).replaceAll("$UUID", randomUUID());
-  writeFileSync(script, text.replaceAll("$NAME", name));
+  writeFileSync(script, text.replaceAll("$NAME", name).replaceAll("$GERMAN", isGerman ? "yes" : ""));
   await runTool({ nowUs: monotonicNowUs }, ["mkdir", "-p", join(work, "root")]);
   const flags = [
     "--net",

@@ -17,6 +17,8 @@ import {
   tapName,
 } from "../../src/index.ts";
 import { libvirtAccount, OWNED_DIRECTORIES } from "../../src/hypervisor/libvirt-account.ts";
+import { START_TEST_DOMAIN } from "../../src/hypervisor/test-domains.ts";
+import { EMPTY_DOMAIN } from "../../src/offers/start-checks.ts";
 import { requirementsOf, resolveDefinition } from "../../src/resources.ts";
 import { runTool, runToolOrThrow } from "../../src/tools/run-tool.ts";
 import { definitionOf } from "./hypervisor-suite.ts";
@@ -48,7 +50,8 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
     shell(index, `virsh -q secret-set-value ${uuid} ${btoa(CHAP.password)}`);
 
   beforeAll(async () => {
-    for (const own of await Promise.all([startLibvirtd(), startLibvirtd()]))
+    // Most tests ask the second host, and so show that they depend on no message of libvirtd.
+    for (const own of await Promise.all([startLibvirtd(), startLibvirtd({ isGerman: true })]))
       hosts.push({ ...own, hypervisor: createRealHypervisor(own.context, { uri: "qemu:///system" }) });
     await connect(host(0), host(1));
     await shell(1, "ip link add br7 type bridge; ip link set br7 up");
@@ -290,6 +293,23 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
     expect(await resources.rejection(definitionOf("new", 10))).toBeNull();
     expect(await domains()).toBe(before);
     await shell(1, "virsh undefine asked");
+  });
+
+  it("tell in libvirtd's language why a start has failed, and what to do in Quorate's", async () => {
+    const xml = definitionOf("a", 1, "<interface type='network'><source network='none'/></interface>");
+    await expect(host(1).hypervisor.start("a", xml)).rejects.toMatchObject({
+      message: expect.stringContaining("Netzwerk"),
+      hint: expect.stringContaining("quorate vm list"),
+    });
+  });
+
+  it("do not take the domain of the last test for a reason why no VM can start", async () => {
+    await create(1, "create --paused", EMPTY_DOMAIN);
+    const finding = await host(1)
+      .hypervisor.resources.testStart()
+      .catch((error: unknown) => error);
+    await shell(1, `virsh destroy ${START_TEST_DOMAIN}`);
+    expect(finding).toMatchObject({ code: "MACHINE_EXISTS" });
   });
 
   it("tell why no VM can start, and leave no domain behind", async () => {

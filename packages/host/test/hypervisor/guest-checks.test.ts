@@ -1,0 +1,30 @@
+import { expect, it } from "vitest";
+import { pingAgent, signOfBackup } from "../../src/hypervisor/guest-checks.ts";
+import { type DomainCommand, toVirshError } from "../../src/hypervisor/virsh.ts";
+
+/** qemu-ga 10 says this both while the file systems are frozen, and if its configuration forbids the command. */
+const REFUSED = new Error("Command guest-get-time has been disabled: the command is not allowed");
+const SILENT = new Error("Gast-Agent antwortet nicht");
+
+it.each([
+  ["answers", "1700000000", null, true, false],
+  ["is frozen", REFUSED, '{"return":"frozen"}', true, true],
+  ["is frozen, and words that anew", new Error("not now"), '{"return":"frozen"}', true, true],
+  ["may not tell the time", REFUSED, '{"return":"thawed"}', true, false],
+  ["may tell neither", REFUSED, REFUSED, true, false],
+  ["hangs", SILENT, SILENT, false, false],
+])("a guest agent that %s", async (_name, time, status, isAlive, isFrozen) => {
+  const answers: Record<string, string | Error | null> = {
+    domjobinfo: "Job type:         None",
+    dumpxml: "<target type='virtio' name='org.qemu.guest_agent.0' state='connected'/>",
+    domtime: time,
+    "qemu-agent-command": status,
+  };
+  const run = async (command: DomainCommand) => {
+    const [name = ""] = command("uuid");
+    const answer = answers[name] ?? expect.unreachable(`${name} would taint the domain`);
+    if (answer instanceof Error) throw toVirshError(name, answer.message);
+    return answer;
+  };
+  expect([(await pingAgent(run)) === null, (await signOfBackup(run)) !== null]).toEqual([isAlive, isFrozen]);
+});
