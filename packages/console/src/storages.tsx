@@ -103,7 +103,12 @@ function Row({ line, hosts }: { line: StorageLine; hosts: HostNames }) {
   );
 }
 
-function toneOf({ reach, copies }: StorageLine): Tone {
+function toneOf(line: StorageLine): Tone {
+  const tone = line.fullDisks === undefined ? toneOfReach(line) : "bad";
+  return tone !== "bad" && line.lowSpace !== undefined ? "warn" : tone;
+}
+
+function toneOfReach({ reach, copies }: StorageLine): Tone {
   if (copies !== undefined) return toneOfCopies(copies);
   if (reach === null) return "off";
   if (reach.no.length > 0) return "bad";

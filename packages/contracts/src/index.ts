@@ -57,6 +57,7 @@ export type * from "./vm/domain-table.ts";
 export * from "./vm/libvirt-tools.ts";
 export * from "./vm/migration.ts";
 export * from "./vm/processors.ts";
+export * from "./vm/storage-space.ts";
 export * from "./vm/names.ts";
 export * from "./vm/other-domains.ts";
 export { lostParts } from "./vm/lost-parts.ts";

@@ -170,3 +170,4 @@ export {
   staleSaveText,
 } from "./domains/start-answers.ts";
 export { objectionToToolStart, TOOL_START_WAIT_US } from "./agent/tool-starts.ts";
+export { type DiskFile, lowSpaceOf } from "./storage-space.ts";

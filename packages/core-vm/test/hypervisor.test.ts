@@ -131,6 +131,26 @@ describe("a guest that keeps pausing itself", () => {
     expect(resumed()).toBe(before + 1);
   });
 
+  it("waits for space throughout the retries, and until it has run for a while", () => {
+    const bench = running();
+    const fullDisk = { disk: "vda", storage: "10.0.9.1:10809" };
+    const reported = () => bench.reports.at(-1)?.copies[0];
+    const before = bench.reasons.length;
+    // The event that tells the cause may come too late for a retry.
+    for (const cause of [{ fullDisk }, {}, { fullDisk }]) {
+      bench.copies = [{ vm: "a", state: "paused", ...cause }];
+      bench.input({ kind: "changed" });
+      bench.run(2_000_000);
+      expect(reported()).toMatchObject({ state: "running", fullDisk });
+    }
+    bench.run(15_000_000);
+    expect([reported()?.fullDisk, reported()?.relapses]).toEqual([undefined, undefined]);
+    expect(bench.reasons.slice(before).filter((code) => /^VM_(STORAGE|REACHABLE)/.test(code))).toEqual([
+      "VM_STORAGE_FULL",
+      "VM_STORAGE_FREED",
+    ]);
+  });
+
   it("is resumed at a steady pace and not reported while QEMU reconnects after its gate was closed", () => {
     const bench = running();
     bench.run(1_500_000, "none");

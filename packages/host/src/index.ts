@@ -24,7 +24,14 @@ export type { LockFile, LockFileState } from "./lock-file/lock-file.ts";
 export { createRealLockFile } from "./lock-file/real-lock-file.ts";
 
 // VMs: libvirt, and the gates for their network and storage traffic.
-export type { Hypervisor, KnownDomain, VmDefinition, DiskImage, VmDisk } from "./hypervisor/hypervisor.ts";
+export type {
+  Hypervisor,
+  ObservedVm,
+  KnownDomain,
+  VmDefinition,
+  DiskImage,
+  VmDisk,
+} from "./hypervisor/hypervisor.ts";
 export type { StorageEndpoint, StorageNetwork } from "./storage/endpoints.ts";
 export { uuidOf } from "./hypervisor/domain-xml.ts";
 export { createRealHypervisor } from "./hypervisor/real-hypervisor.ts";
@@ -40,7 +47,7 @@ export { isWithin } from "./tools/subnets.ts";
 // VM definitions: parsing, preparing them for any host, and comparing them with the running VM.
 export { prepareDefinition } from "./definition/prepare-definition.ts";
 export { readDefinition } from "./definition/read-definition.ts";
-export { imagePathsOf, isHostLocalDisk } from "./definition/read-disks.ts";
+export { imagePathsOf, isHostLocalDisk, rawFilesOf } from "./definition/read-disks.ts";
 export { completeDefinition, needsConfinement } from "./definition/complete-definition.ts";
 export { couldBePortal, hasUnnamedServers, usesIscsi } from "./storage/iscsi/portals.ts";
 export { ownUserWarnings } from "./definition/own-user-warnings.ts";

@@ -46,6 +46,7 @@ const OF_CLUSTER = codes(
   "witness_away",
   "network-parted",
   "storage_gone",
+  "storage_low",
   "host_lacks",
   "leftover_definition",
   "disk_conflict",

@@ -15,6 +15,7 @@ import { HostGraceSchema } from "../vm/lease-grace.ts";
 import { UnnamedPortalSchema } from "../vm/portals.ts";
 import { CopyReportSchema } from "../vm/replication.ts";
 import { MigrationBandwidthSchema, MigrationProgressSchema } from "../vm/migration.ts";
+import { FullDiskSchema, LowSpaceSchema } from "../vm/storage-space.ts";
 import { ProcessorSchema } from "../vm/processors.ts";
 import {
   PlacementNameSchema,
@@ -64,6 +65,8 @@ export const InstanceReportSchema = z.object({
    * delays.
    */
   relapses: z.int().min(2).optional(),
+  /** The guest waits for space on this disk's storage. If its state is `running`, the write is only being tried again. */
+  fullDisk: FullDiskSchema.optional(),
   /** Something other than Quorate paused the instance, so Quorate does not resume it. */
   held: z.boolean().optional(),
   /** With `held`: the guest has panicked and libvirt preserves it, or the guest's watchdog has paused it. */
@@ -188,6 +191,8 @@ export const VmReportSchema = z.object({
   hostCpuVms: z.array(VmIdSchema).optional(),
   /** The running VMs with a `host-model` CPU, grouped by the features that the host of their start has given them. */
   hostModels: z.array(z.object({ guestFlags: z.string(), vms: z.array(VmIdSchema) })).optional(),
+  /** The file systems here that are nearly full, and hold disks of running VMs or copies of replicated ones. */
+  lowSpace: z.array(LowSpaceSchema).optional(),
   /** iSCSI portals that VMs here are connected to, but that neither their definitions nor the configuration name. */
   portals: z.array(UnnamedPortalSchema).optional(),
   /** What the target of a live migration must know about each instance's storage, by the name of the kind. */

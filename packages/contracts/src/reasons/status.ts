@@ -52,6 +52,11 @@ export const STATUS_FINDINGS = {
     rule: "A storage that VMs need does not answer these hosts.",
     otherwise: "It ends when the storage answers on its address and port.",
   },
+  storage_low: {
+    weight: "notable",
+    rule: "A file system in which the disks of VMs can still grow has less than 5 % and less than 50 GiB free. Guests pause when it is full.",
+    otherwise: "It ends when a fifth more than that is free.",
+  },
   machine_waits: {
     weight: "notable",
     rule: "A VM that should run does not, for the reason given.",

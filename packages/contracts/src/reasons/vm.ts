@@ -65,6 +65,17 @@ export const VM_DECISIONS = {
     rule: "QEMU pauses a VM instead of showing its guest a disk error. Quorate resumes it, and the request is repeated.",
     otherwise: "If its storage had answered every request, the VM would not have been paused.",
   },
+  VM_STORAGE_FULL: {
+    weight: "important",
+    headline: 55,
+    rule: "QEMU pauses a VM when a write finds no space on its storage. Quorate resumes it every few seconds, and the write is repeated.",
+    otherwise: "With free space on that storage, the VM would not have been paused.",
+  },
+  VM_STORAGE_FREED: {
+    weight: "notable",
+    rule: "A VM that was paused for lack of space counts as running once it has not been paused again for three seconds.",
+    otherwise: "If the storage were still full, the repeated write would have paused it again.",
+  },
   VM_ORDER_REFUSED: {
     weight: "detail",
     rule: "An order that is older than the last one this host accepted is not carried out.",

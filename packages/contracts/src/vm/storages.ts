@@ -1,5 +1,6 @@
 /** What a host knows about the VMs' storages, for `quorate storage list`. */
 import { z } from "zod";
+import { FullDiskSchema, LowSpaceSchema } from "./storage-space.ts";
 import { NodeIdSchema } from "../cluster-config.ts";
 
 export const StorageFencingSchema = z
@@ -22,6 +23,14 @@ export const UsedStorageSchema = z.object({
     .array(z.string())
     .describe("What each host probes for it: the label `storage` of `quorate_storage_reached`."),
   vms: z.array(z.string()).describe("The managed VMs with a disk on it, running or not."),
+  fullDisks: z
+    .array(FullDiskSchema.extend({ vm: z.string() }))
+    .optional()
+    .describe("The disks whose VMs are paused because it has no space left."),
+  lowSpace: z
+    .array(LowSpaceSchema.extend({ node: NodeIdSchema }))
+    .optional()
+    .describe("Its file systems that are nearly full, as the host `node` sees them."),
 });
 export type UsedStorage = z.infer<typeof UsedStorageSchema>;
 

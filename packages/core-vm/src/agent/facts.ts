@@ -1,5 +1,6 @@
 /** What a host knows about one managed VM, and the questions that need nothing else. */
 import type {
+  FullDisk,
   InstanceCondition,
   InstanceFailure,
   InstanceState,
@@ -100,6 +101,8 @@ export interface VmFacts {
   hasToolStart?: boolean;
   /** How many times in a row QEMU was found to have paused the VM by itself, and when it last did. */
   relapses: { times: number; atUs: number; isExpected?: boolean } | null;
+  /** The instance of this placement was paused for lack of space, and has since run only to try again. */
+  full?: { disk: FullDisk; placement: PlacementName; sinceUs: number } | undefined;
   /** Until this time QEMU may still be reconnecting to its storage, because the gate was closed while it ran. */
   reconnectsUntilUs?: number;
   /** When the instance was last killed to end a step that hung behind its closed gate. */

@@ -1,4 +1,5 @@
 /** Applies what the kernel has confirmed about the gates. */
+import { fullDiskReport } from "./full-disks.ts";
 import { LONGEST_VM_LEASE_US } from "@quorate/contracts";
 import { count } from "@quorate/core-step";
 import { renews } from "./gates.ts";
@@ -36,7 +37,8 @@ export function applyRenewed(context: VmContext, operation: VmOperation, leaseEn
     if (facts === undefined || operation.overtaken) continue;
     if (facts.open.storage && facts.renewedUntilUs > 0 && !facts.isEndless)
       noteGap(context, facts, operation);
-    if (network && !facts.open.network) {
+    // A guest that only tries a write again is paused again at once.
+    if (network && !facts.open.network && fullDiskReport(facts).fullDisk === undefined) {
       const message = `${vm} is connected to its network and storage here.`;
       context.recordReason("VM_REACHABLE", message, { vm, storages: facts.record?.storages.join(" ") ?? "" });
     }

@@ -11,6 +11,7 @@ import {
 } from "./operations.ts";
 import { setSuspended, type VmFacts } from "./facts.ts";
 import { factsFor, RELAPSE_RESET_US, type VmContext } from "./state.ts";
+import { takeFullDisk } from "./full-disks.ts";
 import { UNKNOWN_LAG_US } from "./guest-clock.ts";
 import { endEarlierArrivals } from "./arrivals.ts";
 import { staysOff } from "./stay-off.ts";
@@ -122,6 +123,7 @@ function takeSeen(context: VmContext, facts: VmFacts, observed: SeenInstance): v
   const isSent = runsHandedBack(facts.record) && ["migrating", "moved-out"].includes(observed.state);
   takeState(context, facts, isSent ? { ...observed, state: "running" } : observed);
   takeGuestFault(context, facts, observed);
+  takeFullDisk(context, facts, observed);
   const { instance } = facts;
   if (instance !== null && instance.condition !== observed.condition)
     facts.instance = { ...instance, condition: observed.condition };

@@ -1,5 +1,6 @@
 /** The operations that the core orders from its shell, and their outcomes. */
 import type {
+  FullDisk,
   InstanceCondition,
   InstanceReport,
   NodeId,
@@ -148,6 +149,8 @@ export interface SeenInstance {
   /** The guest has panicked, or its watchdog has paused it. */
   pausedBy?: GuestFault;
   condition?: InstanceCondition;
+  /** QEMU has paused the VM, because the storage of this disk has no space left. */
+  fullDisk?: FullDisk;
 }
 
 export type GuestFault = NonNullable<InstanceReport["pausedBy"]>;

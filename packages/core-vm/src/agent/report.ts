@@ -9,6 +9,7 @@ import { instanceKey } from "./operations.ts";
 import { isGateClosed, isToBegin, isUnprotected, runsUnprotected, type VmFacts } from "./facts.ts";
 import { INSPECT_KEY, RELAPSE_RESET_US, type VmContext, type VmHostState } from "./state.ts";
 import { hasStep, isBlockedByGate } from "./blocked.ts";
+import { fullDiskReport } from "./full-disks.ts";
 import { healthReport } from "./guest-health.ts";
 import { staysBehind } from "./host-stop.ts";
 import { isUnguarded } from "./watchdog.ts";
@@ -119,7 +120,7 @@ function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | 
     nowUs < relapses.atUs + RELAPSE_RESET_US
   )
     report.relapses = relapses.times;
-  return Object.assign(report, healthReport(context, facts), migrationReport(facts));
+  return Object.assign(report, fullDiskReport(facts), healthReport(context, facts), migrationReport(facts));
 }
 
 /** Whether the inspection of instances fails or is slow. Any order to the hypervisor would be just as slow. */

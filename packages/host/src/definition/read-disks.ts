@@ -140,6 +140,12 @@ export function imagePathsOf(xml: string, name: string): string[] {
   return hostImagesOf(parseDomain(xml, name)).map(({ path }) => path);
 }
 
+/** The paths of the raw files to which a VM writes. Unlike other formats, these never grow beyond their size. */
+export function rawFilesOf(xml: string): string[] {
+  const images = hostImagesOf(parseDomain(xml, "the definition"));
+  return images.flatMap(({ path, isWritten, format = "raw" }) => (isWritten && format === "raw" ? path : []));
+}
+
 /** Whether the disk depends on a local image, so that no other host can start the VM. */
 export function isHostLocalDisk({ kind, standsOn }: VmDisk): boolean {
   return kind === "local" || standsOn !== undefined;

@@ -15,7 +15,7 @@ const SUBSCRIBED_MS = 1000;
 const END_WITHIN_MS = 1000;
 
 /**
- * Runs a long-lived `virsh event`. Listeners are called for every lifecycle, reboot and watchdog event, and when the stream connects or is
+ * Runs a long-lived `virsh event`. Listeners are called for every lifecycle, reboot and watchdog event, for a full disk, and when the stream connects or is
  * lost.
  */
 export class DomainEvents {

@@ -1,4 +1,5 @@
 import type { Requirement, Verdict } from "../offers/types.ts";
+import type { FileSpace } from "../storage/space-probe.ts";
 import type { HostResources } from "./host-resources.ts";
 
 /** The libvirt objects of a fake host. */
@@ -51,6 +52,10 @@ export class FakeResources implements HostResources {
 
   async fullDirectory(): Promise<string | null> {
     return this.full;
+  }
+
+  async spaceOf(): Promise<Map<string, FileSpace>> {
+    return new Map();
   }
 
   async testStart(): Promise<string | null> {

@@ -13,17 +13,26 @@ const ENDS: Readonly<Record<string, VmEnd>> = {
 };
 
 const EVENT_LINE = /^event '(lifecycle|reboot|watchdog)' for domain '(.*?)'(?:: (\S+) ?(.*))?$/;
+/** It names the disk by its path and its alias. `enospc` is libvirt's code, and is not translated. */
+const NO_SPACE_LINE = /^event 'io-error-reason' for domain '(.*?)': .*\((\S+)\) pause due to enospc$/;
 
 /** Derives from the lines of `virsh event` how each VM has ended, and what has happened to the running guests. */
 export class GuestEventLog {
   /** How the last run of each VM ended. */
   readonly ends = new Map<string, VmEnd>();
+  /** The alias of the disk for which each VM is paused, if its storage has no space left. */
+  readonly fullDisks = new Map<string, string>();
   /** What libvirt has announced as the cause of a VM's end, which it will then report as a plain shutdown or failure. */
   readonly #causes = new Map<string, VmEnd>();
   #events: GuestEvent[] = [];
 
   /** Returns false for an event of another kind. */
   read(line: string): boolean {
+    const [, paused, alias = ""] = NO_SPACE_LINE.exec(line) ?? [];
+    if (paused !== undefined) {
+      this.fullDisks.set(paused, alias);
+      return true;
+    }
     const [, kind, vm, event = "", detail = ""] = EVENT_LINE.exec(line) ?? [];
     if (vm === undefined) return false;
     if (kind === "reboot") this.#reboot(vm);
@@ -55,6 +64,7 @@ export class GuestEventLog {
 
   #lifecycle(vm: string, event: string, detail: string): void {
     const cause = this.#causes.get(vm);
+    if (["Started", "Resumed", "Stopped"].includes(event)) this.fullDisks.delete(vm);
     if (event === "Shutdown" && detail.includes("host request") && cause === undefined) {
       this.#causes.set(vm, "terminated");
     } else if (event === "Crashed") {

@@ -1,4 +1,5 @@
 import type { Requirement, Verdict } from "../offers/types.ts";
+import type { FileSpace } from "../storage/space-probe.ts";
 
 /** The objects of a host's libvirt that definitions refer to by name. */
 export interface LibvirtObjects {
@@ -37,6 +38,8 @@ export interface HostResources extends LibvirtObjects {
   pacemakerVms(): Promise<string[]>;
   /** Returns a directory that libvirt needs for a start and whose file system is full, or null. Throws QuorateError. */
   fullDirectory(): Promise<string | null>;
+  /** Measures the file systems of these files. Omits those that could not be measured. Never throws. */
+  spaceOf(paths: readonly string[]): Promise<Map<string, FileSpace>>;
   /** Starts and ends an empty domain. Returns why libvirt refused, or null. Throws QuorateError if it does not answer. */
   testStart(): Promise<string | null>;
 }

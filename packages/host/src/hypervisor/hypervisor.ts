@@ -94,6 +94,8 @@ export interface ObservedVm {
   /** The guest has panicked and libvirt preserves it, or the guest's watchdog has paused it. */
   readonly pausedBy?: "panic" | "watchdog";
   readonly condition?: InstanceCondition;
+  /** The disk, such as `vda`, for which QEMU has paused the VM, if its storage has no space left. */
+  readonly fullDisk?: string;
 }
 
 /**

@@ -10,6 +10,7 @@ import type { HostContext } from "../tools/host-context.ts";
 import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
 import { DomainEvents } from "./domain-events.ts";
 import { domainJobsCommand, type DomainJobs, type DomainProcess, parseDomainJobs } from "./domain-states.ts";
+import { withFullDisks } from "./full-disks.ts";
 import type { HostResources } from "./host-resources.ts";
 import { pingAgent, setClock, signOfBackup } from "./guest-checks.ts";
 import type {
@@ -119,7 +120,7 @@ class RealHypervisor implements Hypervisor {
     const seen =
       managed === undefined ? states.map((each) => observed(each)) : await this.#classify(states, managed);
     await this.#events.awaitEnds(seen.map(({ name }) => name));
-    return seen;
+    return await withFullDisks(seen, this.#events.log.fullDisks, (names) => this.live(names));
   }
 
   async #classify(states: readonly DomainProcess[], managed: ManagedVms): Promise<ObservedVm[]> {

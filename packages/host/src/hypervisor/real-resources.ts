@@ -9,6 +9,7 @@ import { readEmulatorFacts, readLibvirtFacts } from "../offers/libvirt-facts.ts"
 import type { Requirement } from "../offers/types.ts";
 import { FileProbe, readKernelFacts, readLinkFacts } from "../offers/system-facts.ts";
 import { type HostFacts, verdictOn } from "../offers/verdicts.ts";
+import { SpaceProbe } from "../storage/space-probe.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { readGuestFlags } from "./guest-flags.ts";
 import type { HostResources } from "./host-resources.ts";
@@ -40,6 +41,7 @@ export function createRealResources(context: HostContext, options: VirshOptions)
    */
   const find = async (...command: string[]) => (await ask(...command)) ?? (await ask(...command));
   const files = new FileProbe(context);
+  const space = new SpaceProbe(context);
   const resources: HostResources = {
     async check(requirements) {
       const facts = await readFacts(context, options, files, [...requirements.values()]);
@@ -62,6 +64,8 @@ export function createRealResources(context: HostContext, options: VirshOptions)
     guestFlags: (cpu) => readGuestFlags(context, { ...options, timeoutMs: CHECK_TIMEOUT_MS }, cpu),
     pacemakerVms: coalesced(() => pacemakerVms(context)),
     fullDirectory: () => findFullDirectory(context),
+    // A container does not see the files of its host.
+    spaceOf: (paths) => space.measure(isInContainer() ? [] : paths),
     testStart: () => testStart(context, options),
     network: (name) => find("net-dumpxml", "--network", name),
     pool: (name) => find("pool-dumpxml", "--pool", name),

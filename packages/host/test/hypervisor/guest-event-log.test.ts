@@ -55,3 +55,12 @@ describe("the events of virsh", () => {
     expect(new GuestEventLog().read("event 'rtc-change' for domain 'a': 12")).toBe(false);
   });
 });
+
+it("knows the disk whose storage is full, until the VM is resumed", () => {
+  const full = [
+    "io-error-reason: /srv/a (1).raw (virtio-disk1) pause due to enospc",
+    "lifecycle: Suspended I/O Error",
+  ];
+  expect([...logOf(...full).fullDisks]).toEqual([["web 1", "virtio-disk1"]]);
+  expect(logOf(...full, "lifecycle: Resumed Unpaused").fullDisks.size).toBe(0);
+});

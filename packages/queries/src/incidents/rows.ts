@@ -141,9 +141,11 @@ export function vmFailureOf(row: JournalRow): "ended" | "guest" | "loop" | null 
   return code === "VM_STRANDED" || (code === "VM_ENDED" && !isWanted) ? "ended" : null;
 }
 
+const OTHER_VM_FAULTS = codes("VM_ENDED", "VM_PROBE_FAILED", "VM_STORAGE_FULL");
+
 /** What happens inside a VM is an incident of its own, whatever the hosts do at that time. */
 export function isVmFault(row: JournalRow): boolean {
-  return vmFailureOf(row) !== null || row.code === "VM_ENDED" || row.code === "VM_PROBE_FAILED";
+  return vmFailureOf(row) !== null || OTHER_VM_FAULTS.has(row.code);
 }
 
 /** Somebody's decision about a VM, which nothing before it has caused. Only a healthy VM is rebalanced or fails back. */
@@ -171,6 +173,7 @@ const CONSEQUENCES = codes(
   "VM_CLOCK_SET",
   "VM_CLOCK_BEHIND",
   "VM_ORDER_REFUSED",
+  "VM_STORAGE_FREED",
   "STORAGE_BACK",
   "COPY_RESYNCING",
   "DISKS_REPLICATED",
@@ -192,6 +195,7 @@ const RECOVERIES = codes(
   "VM_LEASE_REGAINED",
   "VM_READY",
   "VM_PAUSED",
+  "VM_STORAGE_FREED",
   "STORAGE_BACK",
   "DISKS_REPLICATED",
 );

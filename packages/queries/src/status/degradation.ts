@@ -22,6 +22,7 @@ import {
   vmProblems,
   unhealthyVms,
 } from "./vms.ts";
+import { lowSpaceProblems } from "./low-space.ts";
 import { partitionText } from "./networks.ts";
 import { lostStorageText } from "./storages.ts";
 
@@ -113,6 +114,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
   for (const lost of status.machines?.lostStorages ?? [])
     add("storage_gone", lostStorageText(lost), { storage: lost.storage });
   found.push(...waitingVms(snapshot.machines, status.machines));
+  found.push(...lowSpaceProblems(snapshot.machines?.value ?? null));
   found.push(...diskConflicts(snapshot.machines));
   found.push(...endedFailovers(snapshot.machines?.value ?? null));
   found.push(...unpreparedDisks(snapshot.machines?.value ?? null, status.nodes));

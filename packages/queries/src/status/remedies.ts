@@ -163,6 +163,7 @@ const ROWS = [
     remedy:
       "Repair the storage or its network; `quorate storage list` shows the error. Paused guests resume.",
   },
+  { codes: ["storage_low"], remedy: "Free space there, or enlarge it, before guests pause." },
   {
     codes: ["VM_DISK_MISSING"],
     remedy: "Restore the disk. If the VM still runs, back it up before it stops.",
@@ -215,6 +216,10 @@ const ROWS = [
   },
   { codes: ["VM_DISK_IN_USE"], remedy: "Detach the disk from the other VM, or define this one without it." },
   { codes: ["VM_STORAGE_GONE"], remedy: "Repair the storage." },
+  {
+    codes: ["VM_STORAGE_FULL"],
+    remedy: "Free space on that storage, or enlarge it. The guest then continues by itself.",
+  },
   { codes: ["VM_MOVE_WAITS"], remedy: "Wait, or move it with `quorate vm move`." },
   {
     codes: ["VM_FAILED"],

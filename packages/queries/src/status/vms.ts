@@ -141,6 +141,11 @@ export function waitingVms(reply: ServiceReply<VmKnowledge> | null, vms: VmsStat
   const reasons = new Map(knowledge.master?.blocked.map(({ vm, reason }) => [vm, reason]));
   const lines = new Map(linesOf(knowledge).map((line) => [line.vm, line]));
   const conflicts = new Map(knowledge.master?.diskConflicts?.map((each) => [each.vm, each]));
+  const full = new Set(
+    (knowledge.master ?? knowledge.own).reports.flatMap(({ copies }) =>
+      copies.flatMap(({ vm, fullDisk }) => (fullDisk === undefined ? [] : vm)),
+    ),
+  );
   return vms.waiting.map(({ vm, why }) => {
     const reason = reasons.get(vm);
     const line = lines.get(vm);
@@ -149,6 +154,7 @@ export function waitingVms(reply: ServiceReply<VmKnowledge> | null, vms: VmsStat
     const remedy = conflict?.remedy ?? (line === undefined ? undefined : diskRemedy(line, reason));
     const facts = {
       vm,
+      ...(line?.state === "paused" && full.has(vm) && { why: "VM_STORAGE_FULL" }),
       ...(reason === undefined ? {} : { why: reason.code }),
       ...(node == null ? {} : { node }),
       ...(remedy === undefined ? {} : { remedy }),

@@ -1,5 +1,5 @@
 /** The words that the command and the console share. The console's page bundles this file, so it must not import code that needs Node. */
-import type { HostNames, NodeId, StorageFencing } from "@quorate/contracts";
+import type { HostNames, LowSpace, NodeId, StorageFencing } from "@quorate/contracts";
 import { copyPredicate, currentCopies } from "../vm/copy-texts.ts";
 import type { StorageLine, StorageList } from "./schema.ts";
 
@@ -21,8 +21,13 @@ export function storageName({ name, node }: StorageLine, hosts: HostNames): stri
   return node === undefined ? name : `disks of ${hosts.of(node)}`;
 }
 
-/** Says which hosts reach the storage. The notes name those that do not. */
-export function reachText({ reach, node, copies }: StorageLine, hosts: HostNames): string {
+/** Says which hosts reach the storage, and whether it lacks space. The notes give the details. */
+export function reachText(line: StorageLine, hosts: HostNames): string {
+  const lack = line.fullDisks !== undefined ? ", FULL" : line.lowSpace !== undefined ? ", NEARLY FULL" : "";
+  return hostsText(line, hosts) + lack;
+}
+
+function hostsText({ reach, node, copies }: StorageLine, hosts: HostNames): string {
   if (copies !== undefined) return copiesText(copies, hosts);
   if (reach === null) return node === undefined ? "not probed" : `only ${hosts.of(node)}`;
   const { yes, partly, no, unknown } = reach;
@@ -73,6 +78,31 @@ function copyNotes(storages: readonly StorageLine[], hosts: HostNames): string[]
   ];
 }
 
+export function lowSpaceAmount({ freeMib, totalMib }: LowSpace): string {
+  const size = (mib: number) => (mib < 10 * 1024 ? `${mib} MiB` : `${Math.floor(mib / 1024)} GiB`);
+  return `${size(freeMib)} of ${size(totalMib)} free`;
+}
+
+function spaceNotes(storages: readonly StorageLine[], hosts: HostNames): string[] {
+  const notes = storages.flatMap((line) => {
+    const { fullDisks = [], lowSpace = [] } = line;
+    const name = line.node === undefined ? line.name : `The storage of ${hosts.of(line.node)}`;
+    const paused = someOf(fullDisks.map(({ vm, disk }) => `${vm} (disk ${disk})`));
+    // All hosts see a shared file system alike.
+    const systems = lowSpace.filter(({ isLocal }, index) => isLocal || index === 0);
+    return [
+      ...(fullDisks.length === 0
+        ? []
+        : [`${name} has no space left. Paused until there is some: ${paused}.`]),
+      ...systems.map(
+        (each) =>
+          `${each.isLocal ? `${each.directory} on ${hosts.of(each.node)}` : name} has ${lowSpaceAmount(each)}.`,
+      ),
+    ];
+  });
+  return [...new Set(notes)];
+}
+
 /** The sentences below the table: what fails, what is unknown and why, and what cannot fail over by itself. */
 export function storageNotes(list: StorageList, hosts: HostNames): string[] {
   const { storages, silentHosts, olderHosts, unreadVms } = list;
@@ -88,6 +118,7 @@ export function storageNotes(list: StorageList, hosts: HostNames): string[] {
     nodes.length === 0 ? [] : [`Unknown on ${hosts.several(nodes)}: ${why}`];
   return [
     ...failureNotes(storages, hosts),
+    ...spaceNotes(storages, hosts),
     ...copyNotes(storages, hosts),
     ...unknownOn(silentHosts, "Quorate does not answer there. See: quorate status"),
     ...unknownOn(olderHosts, "an older version of Quorate reports only what it cannot reach."),

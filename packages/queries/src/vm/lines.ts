@@ -1,4 +1,5 @@
 import {
+  fullDiskText,
   HostNames,
   type InstanceReport,
   newestRecordOf,
@@ -246,7 +247,8 @@ function problemsOf(
   const pause = instance?.held === true && isSwitching !== true ? [pauseText(instance)] : [];
   const condition = instance === undefined ? null : conditionNote(instance);
   const held = condition === null ? pause : [condition];
-  const times = instance?.relapses;
+  const full = instance?.fullDisk === undefined ? [] : [fullDiskText(instance.fullDisk)];
+  const times = full.length === 0 ? instance?.relapses : undefined;
   const relapses =
     times === undefined
       ? []
@@ -269,6 +271,7 @@ function problemsOf(
     ...queued,
     ...networks,
     ...storages,
+    ...full,
     ...relapses,
     ...held,
     ...given,

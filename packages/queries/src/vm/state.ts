@@ -50,6 +50,8 @@ export class VmStates {
     if (instance === undefined) return "stopped";
     if (this.#hypervisorSilent.has(node)) return "unknown";
     if (instance.pausedBy === "panic") return "crashed";
+    // It runs only for the moment in which the write is tried again.
+    if (instance.fullDisk !== undefined) return "paused";
     const condition = conditionState(instance);
     if (condition !== null) return condition;
     const isCutOff =

@@ -15,6 +15,8 @@ const ADVICE: Readonly<Record<string, string>> = {
   "memory-low": "Find what uses the memory (`ps aux --sort=-rss`), or move VMs to other hosts.",
   "service-slow": "If the service needs that long, raise `start_timeout` in `managed_service`.",
   "disk-full": "Free space where the state directory is. Logs and VM images belong on another file system.",
+  VM_STORAGE_FULL:
+    "Free space on that storage, or enlarge it. `quorate status` can warn beforehand only of disks that are files, so monitor other storage on its server.",
   "process-killed":
     "If nobody did it by hand, the kernel may have, for lack of memory: `journalctl -k | grep -i oom`.",
   "service-crashed":

@@ -110,6 +110,8 @@ function rootCause(near: readonly JournalRow[], headline: JournalRow): Cause | n
     case "VM_GUEST_FAILED":
     case "VM_GUEST_RESET":
     case "VM_PROBE_FAILED":
+    case "VM_STORAGE_FULL":
+    case "VM_STORAGE_FREED":
     case "VM_GUEST_RESTARTED":
     case "VM_CRASH_LOOP":
     case "VM_STAYS_OFF":

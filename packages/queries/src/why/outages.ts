@@ -145,6 +145,8 @@ function vmOutages(
     const about = entries
       .map(({ row }) => row)
       .filter(({ wallMs }) => wallMs > (defaultLostMs ?? atMs - SKEW_MS));
+    const pausedMs = pausedForSpaceMs(about, atMs);
+    if (pausedMs !== null) return [{ what: "vm", name, ms: pausedMs, resumed: true }];
     const from = about.findIndex(({ code }) => VM_LOST.includes(code) || VM_OTHER_CAUSE.includes(code));
     const first = about[from];
     if (first === undefined || VM_OTHER_CAUSE.includes(first.code)) return [];
@@ -174,6 +176,13 @@ function vmOutages(
       },
     ];
   });
+}
+
+/** Returns how long a VM waited whose storage became full at `atMs`. Null if it did not, or has not been resumed. */
+function pausedForSpaceMs(ofVm: readonly JournalRow[], atMs: number): number | null {
+  const [full, freed] = ofVm.filter(({ code }) => code === "VM_STORAGE_FULL" || code === "VM_STORAGE_FREED");
+  const isOfIncident = full?.code === "VM_STORAGE_FULL" && full.wallMs <= atMs + CAUSE_US / 1000;
+  return isOfIncident && freed?.code === "VM_STORAGE_FREED" ? numberFact(freed, "pausedMs") : null;
 }
 
 /** Returns when a VM was cut off that ran on with its network and storage. Returns null if it did not, or may not have. */

@@ -31,7 +31,7 @@ function outcomeText(last: JournalRow, later: readonly JournalRow[], headline: J
   if (last.code === "DISKS_REPLICATED") return `had two current copies at ${clock(last.wallMs)}`;
   if (last.code === "VM_LEASE_REGAINED")
     return `was not paused: node ${last.node} was back in the cluster at ${clock(last.wallMs)}`;
-  if (last.code === "VM_PAUSED") return `was resumed ${where}`;
+  if (last.code === "VM_PAUSED" || last.code === "VM_STORAGE_FREED") return `was resumed ${where}`;
   const start = later.findLast(({ code }) => code === "VM_STARTED" || code === "VM_MOVED");
   const isReady = last.code === "VM_READY";
   if (start?.code === "VM_STARTED") {

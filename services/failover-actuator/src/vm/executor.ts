@@ -7,7 +7,7 @@ import {
   type VmRecord,
 } from "@quorate/contracts";
 import { type identityOf, type InstanceEnd, isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-vm";
-import { type Hypervisor, type VmGate, vmNumber, prepareDefinition } from "@quorate/host";
+import { type Hypervisor, type ObservedVm, type VmGate, vmNumber, prepareDefinition } from "@quorate/host";
 import { type DiskHolds, refuseUngatedNetworks } from "@quorate/host/resources";
 import { type Definitions, addRecordToRuleset } from "./inventory/definitions.ts";
 import type { ConfiguredWatchdog } from "./fencing/configured-watchdog.ts";
@@ -22,6 +22,7 @@ import type { OwnPauses } from "./pause-markers.ts";
 import type { Migrations } from "./migration/migrations.ts";
 import type { Processors } from "./migration/processors.ts";
 import type { RecordStore } from "./inventory/record-store.ts";
+import { describeFullDisk } from "./storage/storage-uses.ts";
 import type { VmStorage } from "./storage/vm-storage.ts";
 import { gateNics } from "./gates/added-nics.ts";
 import { hasGatedPorts, refuseBypassedPorts } from "./gates/open-vswitch.ts";
@@ -99,8 +100,11 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       const ends = await endsOf(gone, deps);
       const stopped = gone.filter((vm) => ["shut-down", "destroyed", "saved"].includes(ends[vm] ?? ""));
       await Promise.all(stopped.map((vm) => deps.storage.leaveAfterEnd(vm)));
-      const copies = seen.map(({ name, held, ...rest }) => ({
+      const copies = seen.map(({ name, held, fullDisk, ...rest }: ObservedVm) => ({
         ...{ vm: name, ...rest },
+        ...(fullDisk !== undefined && {
+          fullDisk: describeFullDisk(deps.definitions, deps.recordOf(name), fullDisk),
+        }),
         ...(held === true && !deps.pauses.has(name) && { held }),
       }));
       return { kind: "copies-seen", copies, ends };

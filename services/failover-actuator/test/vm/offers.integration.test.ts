@@ -163,6 +163,7 @@ describe("the bridge of a libvirt network", () => {
         pacemakerVms: async () => [],
         testStart: none,
         guestFlags: none,
+        spaceOf: async () => new Map(),
       },
       check: async () => new Map([["key", verdict]]),
     };
@@ -239,6 +240,7 @@ describe("the summary of offers", () => {
           rejection: none,
           pacemakerVms: async () => [],
           guestFlags: async () => null,
+          spaceOf: async () => new Map(),
           testStart: none,
         },
         changeStamp: async () => "",

@@ -1,4 +1,4 @@
-import type { StorageCatalog, UsedStorage } from "@quorate/contracts";
+import type { StorageCatalog, UsedStorage, VmReport } from "@quorate/contracts";
 import type { Inventory, VmsLoop } from "@quorate/core-vm";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { OfferWatch } from "../offers/offer-watch.ts";
@@ -17,12 +17,27 @@ export function storageCatalog(deps: StorageCatalogDeps): StorageCatalog {
   const { all, unreadVms } = usesOfVms(deps);
   const silent = deps.vmLoop.cluster.silentHosts();
   return {
-    storages: groupByStorage(all, deps.configuredStorages()),
+    storages: withLackOfSpace(
+      groupByStorage(all, deps.configuredStorages()),
+      deps.inventory.reports.filter(({ node }) => !silent.includes(node)),
+    ),
     unreadVms,
     olderHosts: deps.inventory.reports.flatMap(({ node, features, storageGone }) =>
       features !== undefined || silent.includes(node) ? [] : { node, gone: storageGone },
     ),
   };
+}
+
+function withLackOfSpace(storages: readonly UsedStorage[], reports: readonly VmReport[]): UsedStorage[] {
+  const full = reports.flatMap(({ copies }) =>
+    copies.flatMap(({ vm, fullDisk }) => (fullDisk === undefined ? [] : { vm, ...fullDisk })),
+  );
+  const low = reports.flatMap(({ node, lowSpace = [] }) => lowSpace.map((each) => ({ node, ...each })));
+  return storages.map((each) => {
+    const fullDisks = full.filter(({ vm, storage }) => storage === each.name && each.vms.includes(vm));
+    const lowSpace = low.filter(({ node, storage }) => storage === each.name && (each.node ?? node) === node);
+    return { ...each, ...(fullDisks.length > 0 && { fullDisks }), ...(lowSpace.length > 0 && { lowSpace }) };
+  });
 }
 
 /** Like the catalog's storages, but with only this host's VMs and local disks. */

@@ -1,7 +1,8 @@
 /** Derives from definitions which storages there are, and which VMs use each. */
 import { posix } from "node:path";
-import type { NodeId, StorageFencing, UsedStorage } from "@quorate/contracts";
+import type { FullDisk, NodeId, StorageFencing, UsedStorage, VmRecord } from "@quorate/contracts";
 import type { VmDefinition } from "@quorate/host";
+import type { Definitions } from "../inventory/definitions.ts";
 
 /** One storage on which a definition has an image. */
 export type StorageUse = Pick<UsedStorage, "name" | "kind" | "fencing" | "probes">;
@@ -36,6 +37,23 @@ export function storageUseOf(
   }
   const [protocol = ""] = source.split(":", 1);
   return { name: servers.join(",") || source, kind: protocol, fencing: "proof", probes: servers };
+}
+
+/** Adds the source and the storage of a running VM's disk. A disk that was only attached has just its name. */
+export function describeFullDisk(
+  definitions: Pick<Definitions, "peek" | "sharedMounts">,
+  record: VmRecord | null,
+  disk: string,
+): FullDisk {
+  const known =
+    record === null ? undefined : definitions.peek(record.started?.definition ?? record.definition);
+  const found = known?.parsed.disks.find(({ target }) => target === disk);
+  if (found === undefined) return { disk };
+  return {
+    disk,
+    source: found.source,
+    storage: storageUseOf(found.images[0] ?? found, definitions.sharedMounts).name,
+  };
 }
 
 /**

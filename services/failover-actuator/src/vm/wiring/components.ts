@@ -48,7 +48,9 @@ export function createComponents(
   const records = createRecordParts(options, basics, host, vmLoop, later);
   const replication = createReplicationParts(options, start, basics, host, vmLoop, records);
   const checks = createPlacementChecks(options, start, basics, host, vmLoop, records);
-  const watchers = createWatchers(options, basics, host, vmLoop, checks, () => later().domains.loop.review());
+  const watchers = createWatchers(options, basics, host, vmLoop, { ...checks, ...replication }, () =>
+    later().domains.loop.review(),
+  );
   const parts = { ...basics, ...host, ...loop, ...records, ...replication, ...checks, ...watchers };
   const components = { ...parts, ...createLibvirtToolParts(options, start, parts) };
   applyStorageSettings(host, start.settings);

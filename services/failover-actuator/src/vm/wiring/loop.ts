@@ -21,6 +21,7 @@ import { OwnPauses } from "../pause-markers.ts";
 import type { ReplicatedDisks } from "../replication/replicated-disks.ts";
 import { SettingsWatch } from "../settings.ts";
 import type { PortalWatch } from "../watchers/portal-watch.ts";
+import type { SpaceWatch } from "../watchers/space-watch.ts";
 import type { Basics, VmSubsystemOptions } from "./basics.ts";
 import { applyStorageSettings, type HostParts } from "./host.ts";
 
@@ -47,6 +48,7 @@ interface Later {
   readonly released: ReleasedVms;
   readonly offers: Pick<OfferWatch, "own" | "starts">;
   readonly portals: Pick<PortalWatch, "reported">;
+  readonly space: Pick<SpaceWatch, "reported">;
 }
 
 export function createLoopParts(
@@ -162,7 +164,7 @@ function reportCompleter(
 ): (whole: VmReport) => VmReport {
   const upgrade = new UpgradeWatch();
   return (whole) => {
-    const { vmLoop, portals, domains, replicated, offers, firmware } = later();
+    const { vmLoop, portals, space, domains, replicated, offers, firmware } = later();
     const { leftovers } = domains.loop;
     const report = reportForAllHosts(whole, vmLoop.cluster, vmLoop.inventory);
     const downgrade = reportedDowngrade(runDir);
@@ -172,6 +174,7 @@ function reportCompleter(
       ...processors.reported(report),
       ...(areRecordsLost ? { recordsLost: true } : {}),
       ...portals.reported,
+      ...space.reported,
       ...(leftovers.length === 0 ? {} : { leftovers }),
       ...storage.reported(report),
       ...replicated.reported(),

@@ -5,10 +5,12 @@ import { InstanceUpkeep } from "../gates/instance-upkeep.ts";
 import { Networks } from "../watchers/networks.ts";
 import { PortalWatch } from "../watchers/portal-watch.ts";
 import { ServedWatch } from "../watchers/served-watch.ts";
+import { SpaceWatch } from "../watchers/space-watch.ts";
 import { StorageWatcher } from "../watchers/storage-watcher.ts";
 import type { Basics, VmSubsystemOptions } from "./basics.ts";
 import type { HostParts } from "./host.ts";
 import type { PlacementChecks } from "./placement-checks.ts";
+import type { ReplicationParts } from "./replication.ts";
 
 /** What observes this host's instances, networks and storages, and passes its findings to the loop. */
 export interface Watchers {
@@ -16,6 +18,7 @@ export interface Watchers {
   readonly upkeep: InstanceUpkeep;
   readonly portals: PortalWatch;
   readonly served: ServedWatch;
+  readonly space: SpaceWatch;
   readonly storages: StorageWatcher;
   readonly configuredStorages: () => string[];
 }
@@ -25,7 +28,7 @@ export function createWatchers(
   { config, logReason, logFailure }: Basics,
   host: Pick<HostParts, "hypervisor" | "gate" | "ruleset" | "definitions" | "storage" | "storageProbe">,
   vmLoop: VmsLoop,
-  { offers }: Pick<PlacementChecks, "offers">,
+  { offers, replicated }: Pick<PlacementChecks & ReplicationParts, "offers" | "replicated">,
   gatingChanged: () => void,
 ): Watchers {
   const { hypervisor, gate, ruleset, definitions, storage } = host;
@@ -68,6 +71,13 @@ export function createWatchers(
     kinds: storage.host,
     logFailure: (error) => logFailure(error, "whether a storage serves its VMs is not known"),
   });
+  const space = new SpaceWatch({
+    vmLoop,
+    definitions,
+    resources: hypervisor.resources,
+    replications: () => replicated.active,
+    logFailure: (error) => logFailure(error, "the free space for the VMs' disks is not known"),
+  });
 
   const configuredStorages = (): string[] =>
     (config().machines?.storage ?? []).map(({ address, port }) => `${address}:${port}`);
@@ -90,17 +100,19 @@ export function createWatchers(
     },
     onReasons: (reasons) => reasons.forEach(announce),
   });
-  return { networks, upkeep, portals, served, storages, configuredStorages };
+  return { networks, upkeep, portals, served, space, storages, configuredStorages };
 }
 
-export function startWatchers({ storages, upkeep, portals }: Watchers): void {
+export function startWatchers({ storages, upkeep, portals, space }: Watchers): void {
+  space.start();
   storages.start();
   upkeep.poll();
   portals.start();
 }
 
 /** Stops the watchers that need not be waited for. */
-export function stopWatchers({ networks, served, portals }: Watchers): void {
+export function stopWatchers({ networks, served, portals, space }: Watchers): void {
+  space.close();
   networks.close();
   served.close();
   portals.close();

@@ -1,0 +1,53 @@
+/** Follows a guest that QEMU pauses for lack of space, through the retries, until it runs again. */
+import { fullDiskText, type InstanceReport } from "@quorate/contracts";
+import { samePlacement } from "../placement.ts";
+import type { VmFacts } from "./facts.ts";
+import type { SeenInstance } from "./operations.ts";
+import type { VmContext } from "./state.ts";
+
+/** QEMU repeats the failed write as soon as the VM is resumed, so a storage that is still full pauses it sooner. */
+const RUNS_AFTER_US = 3_000_000;
+
+export function takeFullDisk(context: VmContext, facts: VmFacts, { state, fullDisk }: SeenInstance): void {
+  const { vm, instance } = facts;
+  if (facts.full !== undefined && !samePlacement(facts.full.placement, instance?.placement))
+    facts.full = undefined;
+  if (instance?.placement == null) return;
+  if (fullDisk !== undefined) {
+    if (facts.full === undefined) {
+      const message = `${vm} was paused, because ${fullDiskText(fullDisk)}. It continues by itself once there is space.`;
+      context.recordReason("VM_STORAGE_FULL", message, {
+        vm,
+        disk: fullDisk.disk,
+        storage: fullDisk.storage ?? null,
+      });
+    }
+    facts.full = {
+      disk: fullDisk,
+      placement: instance.placement,
+      sinceUs: facts.full?.sinceUs ?? context.nowUs,
+    };
+  } else if (
+    facts.full !== undefined &&
+    state === "running" &&
+    context.nowUs >= instance.sinceUs + RUNS_AFTER_US
+  ) {
+    const { disk } = facts.full.disk;
+    const pausedMs = Math.round((instance.sinceUs - facts.full.sinceUs) / 1000);
+    context.recordReason("VM_STORAGE_FREED", `${vm} runs again, because there is space for disk ${disk}.`, {
+      vm,
+      disk,
+      pausedMs,
+    });
+    facts.full = undefined;
+    facts.relapses = null;
+  }
+}
+
+/** Somebody else's pause is not tried again, so nothing is known about the storage during it. */
+export function fullDiskReport({ full, instance }: VmFacts): Pick<InstanceReport, "fullDisk"> {
+  if (full === undefined || instance === null || !samePlacement(full.placement, instance.placement))
+    return {};
+  const waits = instance.state === "running" || (instance.state === "paused" && instance.held !== true);
+  return waits ? { fullDisk: full.disk } : {};
+}
