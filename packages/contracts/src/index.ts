@@ -59,6 +59,7 @@ export * from "./vm/migration.ts";
 export * from "./vm/processors.ts";
 export * from "./vm/storage-space.ts";
 export * from "./vm/names.ts";
+export * from "./vm/start-limit.ts";
 export * from "./vm/other-domains.ts";
 export { lostParts } from "./vm/lost-parts.ts";
 export * from "./maintenance.ts";

@@ -73,3 +73,8 @@ export function isGivenUp({ wanted, released }: VmRecord): boolean {
 export function runsOnLocalDisk({ storage, started }: VmRecord): boolean {
   return storage === "local" || started?.hasLocalDisk === true;
 }
+
+/** The memory of the VM's instance, which may have been added to since its start. */
+export function runningMemoryMib(record: VmRecord): number {
+  return (record.started?.size ?? record).memoryMib;
+}

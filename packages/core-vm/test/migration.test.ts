@@ -24,7 +24,7 @@ function givenUpAfter(
   roundsMib: readonly number[],
   throttleOf: (round: number) => number = () => 0,
 ): number | null {
-  let history = beginHistory(0);
+  let history = beginHistory(0, 512);
   let [sentMib, seconds] = [0, 0];
   for (const [index, sizeMib] of roundsMib.entries()) {
     for (let remainingMib = sizeMib; remainingMib > 0; remainingMib -= 10) {
@@ -36,6 +36,21 @@ function givenUpAfter(
     }
   }
   return null;
+}
+
+/**
+ * Models QEMU 9.2 and later, which adds the changed pages and counts a round every five seconds. Returns whether the
+ * migration ends before it is given up.
+ */
+function completesWithTimedRounds(firstMib: number, changedMibAt: (seconds: number) => number): boolean {
+  let history = beginHistory(0, 512);
+  for (let seconds = 0, remainingMib = firstMib; remainingMib > 0; seconds += 1, remainingMib -= 10) {
+    if (seconds % 5 === 0) remainingMib += changedMibAt(seconds);
+    const progress = sample({ sentMib: 10 * seconds, remainingMib, round: 2 + Math.floor(seconds / 5) });
+    history = addSample(history, progress, seconds * SECOND_US);
+    if (stallOf(history).atUs <= seconds * SECOND_US) return false;
+  }
+  return true;
 }
 
 describe("a live migration's progress", () => {
@@ -57,16 +72,30 @@ describe("a live migration's progress", () => {
     expect(givenUpAfter(same(15, 10))).toBeNull();
   });
 
+  it.each([
+    ["nothing is written", true, () => 0],
+    ["the guest writes almost as fast as the copy", true, () => 49],
+    ["the guest writes a lot once", true, (seconds: number) => (seconds === 100 ? 5000 : 20)],
+    ["the guest writes as fast as the copy", false, () => 50],
+    ["the guest writes in bursts that undo the copy", false, (seconds: number) => (seconds % 10) * 20],
+  ])("in rounds that a timer counts: %s, completes: %s", (_, completes, changedMibAt) => {
+    expect(completesWithTimedRounds(2000, changedMibAt)).toBe(completes);
+  });
+
+  it("waits longer for the target of a large guest to start", () => {
+    expect(stallOf(beginHistory(0, 256 * 1024)).atUs).toBeGreaterThan(256 * SECOND_US);
+  });
+
   it("is given up a minute after the last byte", () => {
-    const first = addSample(beginHistory(0), sample({ sentMib: 5 }), SECOND_US);
+    const first = addSample(beginHistory(0, 512), sample({ sentMib: 5 }), SECOND_US);
     const later = addSample(first, sample({ sentMib: 5, elapsedMs: 30_000 }), 30 * SECOND_US);
     expect(stallOf(later).atUs).toBe(SECOND_US + MINUTE_US);
-    expect(stallOf(beginHistory(0)).atUs).toBe(MINUTE_US);
+    expect(stallOf(beginHistory(0, 512)).atUs).toBe(MINUTE_US);
   });
 
   it("points to an NBD server for one client only if nothing was ever sent", () => {
-    const after = (sentMib: number) => addSample(beginHistory(0), sample({ sentMib }), SECOND_US);
-    const hints = [beginHistory(0), after(0), after(5)].map((history) => stallHint("a", history));
+    const after = (sentMib: number) => addSample(beginHistory(0, 512), sample({ sentMib }), SECOND_US);
+    const hints = [beginHistory(0, 512), after(0), after(5)].map((history) => stallHint("a", history));
     expect(hints.map((hint) => hint.includes("--shared=0"))).toEqual([true, true, false]);
   });
 });

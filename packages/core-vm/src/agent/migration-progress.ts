@@ -1,5 +1,5 @@
 /** Decides from libvirt's statistics whether a live migration is making progress. */
-import type { MigrationProgress } from "@quorate/contracts";
+import { type MigrationProgress, startLimitMs } from "@quorate/contracts";
 
 /** QEMU raises the throttle every second round, so after four rounds without improvement it has no means left. */
 const STALL_ROUNDS = 4;
@@ -15,16 +15,29 @@ export interface ProgressHistory {
   readonly latest: MigrationProgress | null;
   /** When a sample last showed that memory was being sent. */
   readonly activeAtUs: number;
+  /** How long it may take until the first memory is sent, for which the target's QEMU must have started. */
+  readonly startLimitUs: number;
   /** The first sample of the latest round. */
   readonly roundStart: MigrationProgress | null;
   readonly smallestRoundMib: number | null;
-  /** When a round was last smaller than all before it, or the throttle rose. */
+  /** What was left at the beginning of the last rounds, the latest first, and the least of all such values. */
+  readonly remaindersMib: readonly number[];
+  readonly leastRemainderMib: number | null;
+  /** When a round was last smaller than all before it, the remainder fell, or the throttle rose. */
   readonly improved: { readonly atUs: number; readonly round: number };
 }
 
-export function beginHistory(nowUs: number): ProgressHistory {
-  const improved = { atUs: nowUs, round: 1 };
-  return { latest: null, activeAtUs: nowUs, roundStart: null, smallestRoundMib: null, improved };
+export function beginHistory(nowUs: number, memoryMib: number): ProgressHistory {
+  return {
+    latest: null,
+    activeAtUs: nowUs,
+    startLimitUs: startLimitMs(memoryMib) * 1000,
+    roundStart: null,
+    smallestRoundMib: null,
+    remaindersMib: [],
+    leastRemainderMib: null,
+    improved: { atUs: nowUs, round: 1 },
+  };
 }
 
 export function addSample(
@@ -43,19 +56,44 @@ export function addSample(
       : (sample.sentMib - roundStart.sentMib) / (sample.round - roundStart.round);
   const isSmaller = roundMib !== null && (smallestRoundMib === null || roundMib < smallestRoundMib * SMALLER);
   const isThrottledMore = sample.throttlePercent > (latest?.throttlePercent ?? 0);
+  const { isFalling, ...remainders } = isNewRound && sample.round > 1 ? noteRemainder(history, sample) : SAME;
+  const isImproved = isSmaller || isThrottledMore || isFalling;
   return {
+    ...history,
+    ...remainders,
     latest: sample,
     activeAtUs: isActive ? nowUs : history.activeAtUs,
     roundStart: isNewRound ? sample : roundStart,
     smallestRoundMib: isSmaller ? roundMib : smallestRoundMib,
-    improved: isSmaller || isThrottledMore ? { atUs: nowUs, round: sample.round } : history.improved,
+    improved: isImproved ? { atUs: nowUs, round: sample.round } : history.improved,
+  };
+}
+
+const SAME = { isFalling: false };
+
+/**
+ * From QEMU 9.2 on, a new round is also counted every five seconds. All such rounds send the same amount, so only the
+ * remainder shows that the migration gets on. After a burst of writes it falls from above its earlier low.
+ */
+function noteRemainder(history: ProgressHistory, { remainingMib, sentMib }: MigrationProgress) {
+  const { latest, leastRemainderMib: least } = history;
+  const [last = 0, beforeLast = 0] = history.remaindersMib;
+  // A sample is late by up to one interval, so a smaller difference may be chance.
+  const chanceMib = sentMib - (latest?.sentMib ?? 0);
+  const isSteady = remainingMib < last && last < beforeLast && remainingMib + chanceMib < beforeLast;
+  return {
+    isFalling: isSteady || (least !== null && remainingMib < least),
+    remaindersMib: [remainingMib, last],
+    leastRemainderMib: Math.min(remainingMib, least ?? remainingMib),
   };
 }
 
 /** Returns when and why the migration is to be cancelled unless a later sample shows progress. */
-export function stallOf({ latest, activeAtUs, improved }: ProgressHistory): { atUs: number; why: string } {
+export function stallOf(history: ProgressHistory): { atUs: number; why: string } {
+  const { latest, activeAtUs, improved } = history;
+  const idleUs = latest === null ? history.startLimitUs : IDLE_US;
   if (latest === null || latest.round < improved.round + STALL_ROUNDS)
-    return { atUs: activeAtUs + IDLE_US, why: `no memory was sent for ${IDLE_US / 1_000_000} s` };
+    return { atUs: activeAtUs + idleUs, why: `no memory was sent for ${idleUs / 1_000_000} s` };
   const { round, sentMib, elapsedMs, throttlePercent } = latest;
   const sentMibPerS = Math.max(1, Math.round((1000 * sentMib) / Math.max(1, elapsedMs)));
   const throttled = throttlePercent === 0 ? "" : `, even when it is slowed down by ${throttlePercent} %`;

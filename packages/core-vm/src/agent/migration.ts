@@ -13,7 +13,7 @@ import type { VmOperation } from "./operations.ts";
 import type { VmFacts } from "./facts.ts";
 import type { VmContext, VmHostState } from "./state.ts";
 import { addSample, beginHistory, type ProgressHistory, stallOf } from "./migration-progress.ts";
-import { samePlacement } from "../placement.ts";
+import { runningMemoryMib, samePlacement } from "../placement.ts";
 import { type StepError, orderStep, waitsUntil } from "@quorate/core-step";
 
 export const MOVE_STALLED = "VM_MOVE_STALLED";
@@ -23,7 +23,8 @@ export function beginMigration(
   facts: VmFacts,
   { to, target }: VmOrder & { kind: "migrate" },
 ): void {
-  facts.migration = { to, target, history: beginHistory(context.nowUs), cancelled: null };
+  const history = beginHistory(context.nowUs, facts.record === null ? 0 : runningMemoryMib(facts.record));
+  facts.migration = { to, target, history, cancelled: null };
 }
 
 export function takeProgress({ state, nowUs }: VmContext, vm: VmId, sample: MigrationProgress): void {

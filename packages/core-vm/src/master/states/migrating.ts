@@ -1,8 +1,8 @@
-import { type InstanceFailure, isOptionalMove } from "@quorate/contracts";
+import { type InstanceFailure, isOptionalMove, startLimitMs } from "@quorate/contracts";
 import { waitsUntil, wakeAt } from "@quorate/core-step";
 import { MOVE_STALLED } from "../../agent/migration.ts";
 import { inspectEveryUs } from "../../agent/state.ts";
-import { samePlacement } from "../../placement.ts";
+import { runningMemoryMib, samePlacement } from "../../placement.ts";
 import { withdrawForBackup } from "../backup-waits.ts";
 import { DRAIN_PAUSE_US } from "../migration-cancel.ts";
 import { isFreeBut } from "../place.ts";
@@ -122,8 +122,12 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
     if (failure !== undefined && samePlacement(about, migration.target))
       return refuseMove(context, entry, failure);
   }
-  if (waitsUntil(context, migration.sinceUs + MOVE_LIMIT_US)) return;
-  refuseMove(context, entry, { code: MOVE_STALLED, message: "no progress was reported for ten minutes" });
+  const startUs = record === null ? 0 : startLimitMs(runningMemoryMib(record)) * 1000;
+  if (waitsUntil(context, migration.sinceUs + Math.max(MOVE_LIMIT_US, 2 * startUs))) return;
+  refuseMove(context, entry, {
+    code: MOVE_STALLED,
+    message: "no progress was reported for ten minutes or more",
+  });
 }
 
 function completeMove(context: RelocatorContext, entry: MigratingEntry): void {
