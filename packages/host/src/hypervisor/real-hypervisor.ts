@@ -5,6 +5,7 @@ import {
   KEEP_FIRMWARE_STATE,
   type MigrationProgress,
   QuorateError,
+  startLimitMs,
 } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
@@ -28,6 +29,9 @@ import type {
 import { uuidOf } from "./domain-xml.ts";
 import { statusStampOf, STATUS_DIRECTORY, StatusDirectory } from "./status-files.ts";
 import { openVswitchBypass } from "../definition/open-vswitch.ts";
+import { parseDomain } from "../definition/parse-domain.ts";
+import { readMemory } from "../definition/read-definition.ts";
+import { SHUTDOWN_REQUEST_TIMEOUT_MS, shutsDownWithin } from "./guest-shutdown.ts";
 import { hostLinks } from "../tools/host-links.ts";
 import { hasDetachedTap, replugTaps } from "./replug.ts";
 import { MigrationTracker, observed } from "./migration-tracker.ts";
@@ -60,12 +64,9 @@ export interface RealHypervisorOptions {
 }
 
 const DEFAULT_TIMEOUT_MS = 10_000;
-const START_TIMEOUT_MS = 60_000;
 /** Libvirt itself gives up on a process that does not die after 15 s (SIGTERM, then SIGKILL). */
 const DESTROY_TIMEOUT_MS = 40_000;
 const WARM_UP_TIMEOUT_MS = 120_000;
-/** A guest that is still booting ignores the power button, so the request is repeated. */
-const PRESS_AGAIN_MS = 5000;
 
 /**
  * Drives libvirt through virsh: one process per command (20 to 35 ms), plus two long-lived read-only ones, for events and
@@ -203,8 +204,9 @@ class RealHypervisor implements Hypervisor {
 
   async start(name: string, xml: string, { paused = false } = {}): Promise<void> {
     await this.#preparation.prepare();
+    const timeoutMs = startLimitMs(readMemory(parseDomain(xml, name), name));
     await withFile(xml, (path) =>
-      this.#libvirt.virsh(["create", path, ...(paused ? ["--paused"] : [])], START_TIMEOUT_MS),
+      this.#libvirt.virsh(["create", path, ...(paused ? ["--paused"] : [])], timeoutMs),
     );
     this.#libvirt.claims.noteStart(name, xml);
   }
@@ -270,11 +272,13 @@ class RealHypervisor implements Hypervisor {
     const sleeps = (each: DomainProcess) => each.name === name && each.condition === "suspended";
     if ((await queryStates(this.#libvirt.session)).some(sleeps))
       await this.#libvirt.runOnActive(name, (domain) => ["dompmwakeup", domain]);
-    const press = () => this.#libvirt.runOnActive(name, (domain) => ["shutdown", domain]);
-    if ((await press()) === null) return true;
-    // The first request was accepted, so the failure of a later one does not matter.
-    const again = setInterval(() => void press().catch(() => null), PRESS_AGAIN_MS);
-    if (await this.#endsWithin(name, graceMs).finally(() => clearInterval(again))) return true;
+    const request = (domain: string) => ["shutdown", domain];
+    const guest = {
+      ask: async () => (await this.#libvirt.runOnActive(name, request, SHUTDOWN_REQUEST_TIMEOUT_MS)) !== null,
+      isGone: async () => !(await this.inspect()).some((each) => each.name === name),
+      onChange: (listener: () => void) => this.#events.listen(listener),
+    };
+    if (await shutsDownWithin(guest, graceMs)) return true;
     await Promise.all([this.destroy(name), whileDestroying?.()]);
     return false;
   }
@@ -358,24 +362,6 @@ class RealHypervisor implements Hypervisor {
     this.#events.close();
     this.#status?.close();
     await this.#libvirt.close();
-  }
-
-  /** Waits for the VM to stop, driven by lifecycle events rather than by polling. */
-  async #endsWithin(name: string, graceMs: number): Promise<boolean> {
-    const isGone = async () => !(await this.inspect()).some((each) => each.name === name);
-    return new Promise<boolean>((resolve, reject) => {
-      const finish = (gone: boolean) => {
-        clearTimeout(timer);
-        unlisten();
-        resolve(gone);
-      };
-      const check = async () => {
-        if (await isGone()) finish(true);
-      };
-      const timer = setTimeout(() => finish(false), graceMs);
-      const unlisten = this.#events.listen(() => void check().catch(reject));
-      void check().catch(reject);
-    });
   }
 
   async #jobsOf(domains: readonly DomainProcess[]): Promise<Map<string, DomainJobs>> {
