@@ -10,7 +10,7 @@ for word; do
       word="size=$((${size%%k*} + 8))k${size#*k}"
       ;;
     -m:*) word="$((word * 1024 + 8))k" ;;
-    -object:*'"memory-backend-ram"'*)
+    -object:*'"memory-backend-ram"'* | -object:*'"memory-backend-memfd"'*)
       size=${word##*'"size":'}
       bytes=${size%%[!0-9]*}
       word="${word%"$size"}$((bytes + 8192))${size#"$bytes"}"

@@ -21,11 +21,11 @@ export function takeRecovery(count: number, atOnce: number | null) {
     const [lost = 0, target = 0] = round % 2 === 0 ? others : others.toReversed();
     if (((await readVms(bench.lab, spare)) ?? []).length === 0) await setUp(bench, spare, names, atOnce);
     const bareMs = await timeBare(bench, target, names, atOnce ?? count);
-    await shell(bench, spare, `quorate node drain ${target} && quorate vm start --all`);
+    await bench.shell(spare, `quorate node drain ${target} && quorate vm start --all`);
     await untilAll(bench, spare, "running");
-    await shell(bench, spare, `quorate node undrain ${target}`);
+    await bench.shell(spare, `quorate node undrain ${target}`);
     const recoveryMs = await timeRecovery(bench, { lost, target }, names);
-    await shell(bench, spare, "quorate vm stop --all");
+    await bench.shell(spare, "quorate vm stop --all");
     await untilAll(bench, spare, "stopped");
     await bench.lab.start(lost);
     const values = { recovery_ms: recoveryMs, bare_ms: bareMs, percent_of_bare: (100 * recoveryMs) / bareMs };
@@ -45,8 +45,7 @@ async function setUp(bench: VmBench, spare: number, names: readonly string[], at
   }
   const keys = `\\nshutdown_grace: 0${atOnce === null ? "" : `\\nstarts_per_node: ${atOnce}`}`;
   const edit = `s/^machines {/&${keys}/; s/vcpu_percent: .*/vcpu_percent: 5000/`;
-  await shell(
-    bench,
+  await bench.shell(
     spare,
     `quorate config show | sed '${edit}' > /tmp/new.conf && quorate config apply /tmp/new.conf &&
     quorate node drain ${spare} && quorate vm define --stopped ${DIRECTORY}/tiny*.xml`,
@@ -57,14 +56,13 @@ async function timeBare(bench: VmBench, host: number, names: readonly string[], 
   const each = (command: string) =>
     `printf 'bare-%s\\n' ${names.join(" ")} | xargs -P ${atOnce} -I % ${command}`;
   // The first start after a boot is slower, and Quorate does not pay for that either.
-  await shell(bench, host, `virsh -q create ${DIRECTORY}/bare-tiny1.xml && virsh -q destroy bare-tiny1`);
+  await bench.shell(host, `virsh -q create ${DIRECTORY}/bare-tiny1.xml && virsh -q destroy bare-tiny1`);
   const now = "date +%s%3N";
-  const times = await shell(
-    bench,
+  const times = await bench.shell(
     host,
     `${now}; ${each(`virsh -q create ${DIRECTORY}/%.xml`)} >&2 && ${now}`,
   );
-  await shell(bench, host, each("virsh -q destroy %"));
+  await bench.shell(host, each("virsh -q destroy %"));
   const [fromMs = 0, toMs = 0] = times.trim().split("\n").map(Number);
   return toMs - fromMs;
 }
@@ -91,10 +89,4 @@ async function untilAll(bench: VmBench, spare: number, wanted: string): Promise<
   const isDone = async () =>
     (await readVms(bench.lab, spare))?.every(({ state }) => state === wanted) === true;
   if (!(await waitUntil(isDone, LIMIT_MS, 1000))) throw bench.error(`not all VMs are ${wanted}`);
-}
-
-async function shell(bench: VmBench, host: number, script: string): Promise<string> {
-  const { code, stdout, stderr } = await bench.lab.exec(host, ["sh", "-c", script], LIMIT_MS);
-  if (code !== 0) throw bench.error(`${script}: ${stderr || stdout}`);
-  return stdout;
 }

@@ -5,7 +5,7 @@ import { type VmWindow, VmWatchers } from "../guest/watchers.ts";
 import type { LabPlan } from "../plan.ts";
 import { BenchLab, FULL_VIEW_LIMIT_MS } from "./bench-lab.ts";
 
-const MOVE_LIMIT_MS = 60_000;
+const SCRIPT_LIMIT_MS = 180_000;
 
 export class VmBench extends BenchLab {
   readonly watchers: VmWatchers;
@@ -44,8 +44,14 @@ export class VmBench extends BenchLab {
     return vms;
   }
 
+  async shell(host: number, script: string): Promise<string> {
+    const { code, stdout, stderr } = await this.lab.exec(host, ["sh", "-c", script], SCRIPT_LIMIT_MS);
+    if (code !== 0) throw this.error(`${script}: ${stderr || stdout}`);
+    return stdout;
+  }
+
   move(master: number, vm: string, target: number): Promise<void> {
-    return this.runQuorate(master, ["vm", "move", vm, String(target)], MOVE_LIMIT_MS);
+    return this.runQuorate(master, ["vm", "move", vm, String(target)], SCRIPT_LIMIT_MS);
   }
 
   /** Waits until every guest runs and has answered since this call. Returns null on timeout. */

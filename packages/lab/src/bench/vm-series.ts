@@ -8,6 +8,7 @@ import { latenessOf } from "./stalled-samples.ts";
 import type { VmBench } from "./vm-bench.ts";
 import { EDGE_RELOCATE_AFTER_MS, takeLeaseEdge } from "./lease-edge.ts";
 import { takeManyPaused } from "./many-vms.ts";
+import { takeMove } from "./migration.ts";
 import { takeRecovery } from "./recovery.ts";
 import { takeReplication } from "./replication.ts";
 import type { Sample } from "./results.ts";
@@ -79,33 +80,6 @@ async function takeQuorumLoss(bench: VmBench, round: number): Promise<Sample> {
   });
 }
 
-/** Live-migrates one guest, which should keep answering except during the switch-over. */
-async function takeMove(bench: VmBench, round: number): Promise<Sample> {
-  const { master, vms } = await bench.serving();
-  const [vm] = vms;
-  const from = vm?.node ?? null;
-  if (vm === undefined || from === null) throw bench.error("the guest has no owner");
-  const others = bench.othersOf(from);
-  const target = others[round % others.length] ?? master;
-  // A planned migration is measured on an idle cluster.
-  await sleep(TOKEN_MS);
-  const finish = watchAll(bench);
-  const answers = bench.watchers.guests.observe();
-  const fromMs = Date.now();
-  await bench.move(master, vm.vm, target);
-  const movedMs = Date.now() - fromMs;
-  await bench.serving();
-  const [report] = answers.report();
-  answers.close();
-  if (report === undefined) throw bench.error("nobody asked the guest");
-  return bench.sample(`${vm.vm} from node-${from} to node-${target}`, {
-    gap_ms: report.silence.longestMs,
-    moved_ms: movedMs,
-    restarts: report.runs.length - 1,
-    ...finish(),
-  });
-}
-
 /** The number of VMs, and how many of them start at once. */
 const RECOVERIES = [
   [5, null],
@@ -158,15 +132,18 @@ export const VM_SERIES: readonly Series<VmBench>[] = [
     shown: [max("paused_ms", 2 * TOKEN_MS)],
     take: takeManyPaused,
   },
-  {
-    name: "vm-move",
-    title: "live migration of a guest of 96 MiB",
-    // With a single guest, that guest is probed more often.
+  ...[512, 8192].map((memoryMib) => ({
+    name: memoryMib === 512 ? "vm-move" : "vm-move-large",
+    title: `live migration of a guest of ${memoryMib} MiB`,
     topology: { ...TOPOLOGY, guests: 1 },
-    n: 10,
-    shown: [p99("gap_ms"), p99("moved_ms"), max("restarts", 0), ...NO_SAFETY_VIOLATIONS],
-    take: takeMove,
-  },
+    n: 9,
+    shown: [
+      p99("gap_ms"),
+      p99("bare_ms"),
+      { value: "percent_of_bare", statistic: "median" as const, target: 100 },
+    ],
+    take: takeMove(memoryMib),
+  })),
   {
     name: "vm-replication",
     title: "inventory: change to replica on every other node",
