@@ -93,9 +93,10 @@ export class LivenessChecker {
       if (found !== wanted) missing.push(`node ${host.id} has ${found} routes and rules, not ${wanted}`);
     }
     missing.push(...(world.vmChecker?.missing() ?? []), ...world.maintenance.missing());
-    missing.push(...world.all.flatMap(phantomsOn));
     const newest = newestRevision(world.all);
     const { nodes } = configOf(newest.text);
+    // The reports of a host that has been removed from the list are ignored, also by itself.
+    missing.push(...world.all.filter((host) => nodes.some(({ id }) => id === host.id)).flatMap(phantomsOn));
     if (world.libvirtTools !== undefined && missing.length === 0)
       missing.push(...misplacedDomains(world, nodes));
     for (const { id } of nodes) {
