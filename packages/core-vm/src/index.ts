@@ -1,6 +1,13 @@
 export type { RunningVm } from "./agent/live-changes.ts";
 export { refusalsToUnprotect } from "./agent/protection.ts";
-export type { GateOpening, InstanceEnd, SeenInstance, VmOutcome, VmStep } from "./agent/operations.ts";
+export type {
+  GateOpening,
+  InheritedMigration,
+  InstanceEnd,
+  SeenInstance,
+  VmOutcome,
+  VmStep,
+} from "./agent/operations.ts";
 export { runsUnprotected } from "./agent/facts.ts";
 export { createVmHostState, type VmHostState } from "./agent/state.ts";
 export { domainStateOf, identityOf } from "./agent/unmanaged.ts";

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { createVmHostState, type SeenInstance } from "../src/index.ts";
 import { HostBench, OURS, recordAt } from "./support/host-bench.ts";
 
-/** The VM is stopped or forgotten meanwhile, so the new incarnation gets no order for it. */
+/** The new incarnation gets no order. */
 function restartedDuringArrival(found: SeenInstance): HostBench {
   const before = new HostBench();
   before.run(1_200_000);
@@ -16,15 +16,21 @@ function restartedDuringArrival(found: SeenInstance): HostBench {
   return bench;
 }
 
-it.each(["incoming", "incoming-complete"] as const)(
-  "destroys the %s target of its previous incarnation",
-  (state) => {
-    const bench = restartedDuringArrival({ vm: "a", state });
-    expect([bench.copies, bench.reports.at(-1)?.copies]).toEqual([[], []]);
-    expect(bench.reasons).not.toContain("VM_FOREIGN");
-    expect(bench.done.findLast(({ kind }) => kind === "save-records")).not.toHaveProperty("arrivals");
-  },
-);
+it("destroys the incomplete target of its previous incarnation", () => {
+  const bench = restartedDuringArrival({ vm: "a", state: "incoming" });
+  expect([bench.copies, bench.reports.at(-1)?.copies]).toEqual([[], []]);
+  expect(bench.reasons).not.toContain("VM_FOREIGN");
+  expect(bench.done.findLast(({ kind }) => kind === "save-records")).not.toHaveProperty("arrivals");
+});
+
+it("keeps a complete one paused, and reports it for the master to decide", () => {
+  const bench = restartedDuringArrival({ vm: "a", state: "incoming-complete" });
+  expect(bench.reports.at(-1)?.copies).toMatchObject([{ state: "incoming-complete", placement: OURS }]);
+  expect(bench.kinds()).not.toContain("resume-copy");
+  bench.assign([{ kind: "destroy", vm: "a", owner: null, forget: false }]);
+  bench.run(2_000_000);
+  expect([bench.copies, bench.reports.at(-1)?.copies]).toEqual([[], []]);
+});
 
 it("leaves a domain of that name alone if it has been started since", () => {
   expect(restartedDuringArrival({ vm: "a", state: "running" }).kinds()).not.toContain("destroy-copy");

@@ -142,7 +142,7 @@ export type FaultKind =
   /** Steps the host's wall clock. Only incarnation numbers and the expiry of `quorate disarm` depend on it. */
   | { kind: "wall-step"; node: NodeRef; byMs: number }
   /** The VM's instance exits, wherever it runs. VMs are named vm1, vm2, … */
-  | { kind: "vm-end"; vm: string }
+  | { kind: "vm-end"; vm: string; node?: NodeId }
   /** The guest writes nothing more until it is restarted or migrated. */
   | { kind: "vm-idle"; vm: string; forUs: number }
   /** Another tool, such as a backup, pauses the VM and later resumes it. */

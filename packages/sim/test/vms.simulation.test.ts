@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { leaseGrace } from "../src/generators/lease-grace.ts";
+import { migrations } from "../src/generators/migrations.ts";
 import { ringZero } from "../src/generators/ring-zero.ts";
 import { toolGenerators } from "../src/generators/tools.ts";
 import { vmGenerators } from "../src/generators/vms.ts";
@@ -50,7 +51,7 @@ describe("virtual machines in the simulated world", () => {
     },
   );
 
-  it.each([...leaseGrace, ...ringZero])("$name: $about", async ({ name }) => {
+  it.each([...leaseGrace, ...ringZero, ...migrations])("$name: $about", async ({ name }) => {
     const nodes = ["grace-unlisted", "grace-downgraded"].includes(name) ? 5 : 3;
     const { violations, schedule } = await runSeed({ seed: 1, generator: name, nodes });
     expect(violations).toEqual([]);

@@ -1,6 +1,6 @@
 /** The files in which the failover-actuator keeps its state about VMs. */
 import { z } from "zod";
-import { WatchdogConfigSchema } from "../cluster-config.ts";
+import { NodeIdSchema, WatchdogConfigSchema } from "../cluster-config.ts";
 import { PlacementNameSchema, UnprotectedMarkSchema, VmIdSchema, VmRecordSchema } from "./record.ts";
 
 /** The file that holds a host's inventory. */
@@ -30,3 +30,13 @@ export const VmIncarnationFileSchema = z.object({
 });
 /** The file that names the watchdog that this host has armed and not yet disarmed. */
 export const ArmedWatchdogFileSchema = z.object({ watchdog: WatchdogConfigSchema.nullable() });
+
+/** An outgoing live migration, as the failover-actuator notes it in the run directory for its next incarnation. */
+export const MigrationNoteSchema = z.object({
+  vm: VmIdSchema,
+  placement: PlacementNameSchema,
+  to: NodeIdSchema,
+  target: PlacementNameSchema,
+  destination: z.object({ address: z.string(), port: z.int() }),
+});
+export type MigrationNote = z.infer<typeof MigrationNoteSchema>;

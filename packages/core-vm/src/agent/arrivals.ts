@@ -8,19 +8,23 @@ import type { VmHostState } from "./state.ts";
 import { activeVms } from "./idle.ts";
 
 export function arrivalsOf(state: VmHostState): NonNullable<VmInventory["arrivals"]> {
-  return activeVms(state).flatMap(({ vm, instance, record }) =>
-    instance?.placement == null || record?.released === null ? [] : { vm, placement: instance.placement },
+  return activeVms(state).flatMap(({ vm, instance, record, movedTo }) =>
+    instance?.placement == null || record?.released === null || movedTo !== null
+      ? []
+      : { vm, placement: instance.placement },
   );
 }
 
-/** Applies the first inspection. A migration cannot go on without the incarnation that has prepared its target. */
+/**
+ * Applies the first inspection. A migration cannot go on without the incarnation that has prepared its target. But one
+ * that is complete may have ended its source, so the master decides about it.
+ */
 export function endEarlierArrivals(state: VmHostState, seen: readonly SeenInstance[]): void {
   for (const { vm } of state.savedArrivals) {
     const facts = state.vms[vm];
     if (facts?.instance == null) continue;
-    const isTarget = seen.some(
-      (each) => each.vm === vm && each.identity === undefined && each.state.startsWith("incoming"),
-    );
-    facts.instance = isTarget ? { ...facts.instance, state: "ended" } : null;
+    const found = seen.find((each) => each.vm === vm && each.identity === undefined)?.state;
+    if (found === "incoming-complete") continue;
+    facts.instance = found === "incoming" ? { ...facts.instance, state: "ended" } : null;
   }
 }

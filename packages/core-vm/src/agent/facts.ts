@@ -111,7 +111,7 @@ export interface VmFacts {
   destroyed: boolean;
   /** The mark of the move that this host is ordered to make. */
   mark?: VmRecord["moved"];
-  /** The placement to which a live migration took the VM. */
+  /** The placement to which a live migration took the VM, until the source has been released and removed. */
   movedTo: PlacementName | null;
   /** Only `starts_per_node` holds the start back. */
   isQueued?: boolean;

@@ -337,9 +337,9 @@ function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind
   // The cancellation of the last migration would abort this one.
   if (context.state.operations[cancelKey(facts.vm)] !== undefined) return;
   if (waitsForBackup(context, facts, order)) return;
-  const { to, bandwidthMibPerS } = order;
+  const { vm, placement, to, target, bandwidthMibPerS } = order;
   const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
-  if (!orderStep(context, instanceKey(facts.vm), { kind: "migrate-copy", vm: facts.vm, to, ...limit }))
+  if (!orderStep(context, instanceKey(vm), { kind: "migrate-copy", vm, placement, to, target, ...limit }))
     return;
   beginMigration(context, facts, order);
   facts.migrationTried = order.target;

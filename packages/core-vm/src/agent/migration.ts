@@ -21,7 +21,7 @@ export const MOVE_STALLED = "VM_MOVE_STALLED";
 export function beginMigration(
   context: VmContext,
   facts: VmFacts,
-  { to, target }: VmOrder & { kind: "migrate" },
+  { to, target }: Pick<VmOrder & { kind: "migrate" }, "to" | "target">,
 ): void {
   const history = beginHistory(context.nowUs, facts.record === null ? 0 : runningMemoryMib(facts.record));
   facts.migration = { to, target, history, cancelled: null };

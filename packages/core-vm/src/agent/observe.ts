@@ -14,6 +14,7 @@ import { factsFor, RELAPSE_RESET_US, type VmContext } from "./state.ts";
 import { takeFullDisk } from "./full-disks.ts";
 import { UNKNOWN_LAG_US } from "./guest-clock.ts";
 import { endEarlierArrivals } from "./arrivals.ts";
+import { takeInherited } from "./inherited-migration.ts";
 import { staysOff } from "./stay-off.ts";
 import { separateUnmanaged } from "./unmanaged.ts";
 
@@ -61,7 +62,7 @@ function markStorageDirty(facts: VmFacts): void {
 export function applyInstancesSeen(
   context: VmContext,
   operation: VmOperation,
-  { copies, ends }: Outcome<"copies-seen">,
+  { copies, ends, migrations = [] }: Outcome<"copies-seen">,
 ): void {
   const { state, nowUs } = context;
   if (state.instancesSeenAtUs === null) endEarlierArrivals(state, copies);
@@ -71,9 +72,13 @@ export function applyInstancesSeen(
     const { vm } = facts;
     // The outcome of an operation in flight on this instance is more reliable than the inspection.
     if (state.operations[instanceKey(vm)] !== undefined) continue;
-    const observed = seen.get(vm);
-    if ((facts.instance?.sinceUs ?? 0) > operation.startedAtUs) state.instancesStale = true;
-    else if (observed === undefined) noteEnd(context, facts, ends?.[vm] ?? "died");
+    if ((facts.instance?.sinceUs ?? 0) > operation.startedAtUs) {
+      state.instancesStale = true;
+      continue;
+    }
+    const inherited = migrations.find((each) => each.vm === vm);
+    const observed = inherited ? takeInherited(context, facts, inherited, seen.get(vm)) : seen.get(vm);
+    if (observed === undefined) noteEnd(context, facts, ends?.[vm] ?? "died");
     else takeSeen(context, facts, observed);
   }
 }

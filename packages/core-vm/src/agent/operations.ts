@@ -36,6 +36,18 @@ export interface StorageUser {
   isUngated: boolean;
 }
 
+interface OutgoingMigration {
+  vm: VmId;
+  placement: PlacementName;
+  to: NodeId;
+  target: PlacementName;
+}
+
+/** A migration that an earlier incarnation began. `completed` promises what a successful `migrate-copy` does. */
+export interface InheritedMigration extends OutgoingMigration {
+  result: "running" | "completed" | "failed";
+}
+
 /** An operation for the shell to perform. The shell returns one outcome for each, in any order. */
 export type VmStep =
   /**
@@ -69,19 +81,20 @@ export type VmStep =
   | { kind: "start-copy"; vm: VmId; record: VmRecord }
   | { kind: "pause-copy"; vm: VmId; reason: Reason }
   | { kind: "resume-copy"; vm: VmId }
-  /** Also succeeds if there is no instance. With `isGone` only its files are left, and libvirt need not be asked. */
-  | { kind: "destroy-copy"; vm: VmId; reason: Reason; isGone?: true }
+  /**
+   * Also succeeds if there is no instance. With `isGone` only its files are left, and libvirt need not be asked. With
+   * `hasMoved`, libvirt is ending it after a live migration.
+   */
+  | { kind: "destroy-copy"; vm: VmId; reason: Reason; isGone?: true; hasMoved?: true }
   /** Asks the guest to shut down, and destroys it after the grace period. It completes when the instance has ended. */
   | { kind: "shutdown-copy"; vm: VmId; reason: Reason; graceUs: number }
   /** Completes when a paused target is waiting for the migration. */
   | { kind: "receive-copy"; vm: VmId; record: VmRecord; from: NodeId }
-  /** On success the source has stopped for good and the target is complete. On failure the source keeps running. */
-  | {
-      kind: "migrate-copy";
-      vm: VmId;
-      to: NodeId;
-      bandwidthMibPerS?: number | undefined;
-    }
+  /**
+   * On success the target is complete, and the source can never run or write again, although its process may still be
+   * exiting. On failure the source keeps running.
+   */
+  | ({ kind: "migrate-copy"; bandwidthMibPerS?: number | undefined } & OutgoingMigration)
   | { kind: "cancel-migration"; vm: VmId }
   /** Sends a frame from each of the VM's MAC addresses, so that the switches learn its port. */
   | { kind: "announce-copy"; vm: VmId }
@@ -108,7 +121,12 @@ export type VmOutcome =
   | { kind: "not-started"; vm: VmId }
   | { kind: "failed"; error: StepError }
   /** `ends` tells how the instances that are gone have ended, where that is known. */
-  | { kind: "copies-seen"; copies: SeenInstance[]; ends?: Readonly<Record<VmId, InstanceEnd>> }
+  | {
+      kind: "copies-seen";
+      copies: SeenInstance[];
+      ends?: Readonly<Record<VmId, InstanceEnd>>;
+      migrations?: InheritedMigration[];
+    }
   | { kind: "gates-seen"; open: (GateOpening & { remainingUs: number })[] }
   | { kind: "renewed"; leaseEndUs: number }
   /**

@@ -77,6 +77,8 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
 function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | null {
   const { state, nowUs } = context;
   const { vm, instance, saved, wasOut, relapses } = facts;
+  // A master of any version hands a migrated VM over only when its source reports no instance.
+  if (facts.movedTo !== null && samePlacement(saved?.released?.to, facts.movedTo)) return null;
   if (instance === null) {
     if (mayRunUnplaced(state, vm)) return null;
     // An earlier incarnation may have prepared the storage for a live migration, and that client still reaches the server.

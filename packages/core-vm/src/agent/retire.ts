@@ -1,5 +1,5 @@
 /** Removes an instance and its storage connections, and then releases its placement. */
-import type { Reason } from "@quorate/contracts";
+import type { Reason, VmRecord } from "@quorate/contracts";
 import { clearFailure, hasFailed, orderStep, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
 import { hasStep, killIfBlocked, killKey } from "./blocked.ts";
@@ -58,6 +58,7 @@ export function retire(context: VmContext, facts: VmFacts, why: string): void {
       vm: facts.vm,
       reason,
       ...gone,
+      ...(facts.movedTo !== null && { hasMoved: true }),
     });
     return;
   }
@@ -66,6 +67,7 @@ export function retire(context: VmContext, facts: VmFacts, why: string): void {
   facts.instance = null;
   facts.destroyed = false;
   facts.wasOut = false;
+  if (facts.record?.released !== null) facts.movedTo = null;
   // Nothing repeats these steps now, so their failures are no longer a problem.
   for (const kind of ["pause-copy", "resume-copy"] as const)
     clearFailure(context.state, instanceKey(facts.vm), kind);
@@ -93,28 +95,35 @@ function isQuiet(context: VmContext, facts: VmFacts): boolean {
   return false;
 }
 
-/** Releases the placement once nothing of the VM is left. The release is reported only after it is on disk. */
-export function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
-  const { record, instance } = facts;
-  if (record === null || record.released !== null || instance !== null || record.unprotected !== undefined)
-    return;
-  if (context.state.operations[instanceKey(facts.vm)] !== undefined) return;
+function isNothingLeft(context: VmContext, facts: VmFacts, record: VmRecord): boolean {
+  if (facts.instance !== null || hasStep(context.state, facts)) return false;
   const order = context.state.orders[facts.vm]?.order;
   const isRun = order?.kind === "run" && samePlacement(order.placement, record.placement);
   // A stopping host starts nothing, and releases the placement so that another host can.
   const stillWanted = isRun && context.state.leaving === null;
-  if (stillWanted && isToBegin(facts, record.placement)) return;
-  if (record.started != null && facts.hasLeftovers && !discardLeftovers(context, facts)) return;
+  if (stillWanted && isToBegin(facts, record.placement)) return false;
+  if (record.started != null && facts.hasLeftovers && !discardLeftovers(context, facts)) return false;
   // If the instance was found gone at start-up, it may have sent something just before this process or the host
   // restarted.
-  if (!isQuiet(context, facts)) return;
+  return isQuiet(context, facts);
+}
+
+/**
+ * Releases the placement once nothing of the VM is left. The source of a live migration can never run again, and its guest
+ * is waiting, so it only closes its gate first. The release is reported only after it is on disk.
+ */
+export function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
+  const { record } = facts;
+  if (record === null || record.released !== null || record.unprotected !== undefined) return;
+  const hasMoved = facts.movedTo !== null && isGateClosed(facts, context.nowUs);
+  if (!hasMoved && !isNothingLeft(context, facts, record)) return;
   // The instance takes the disks that were attached to it along.
   const ranWith = record.started?.arrivedWith ?? record.started?.definition ?? record.definition;
   const removed = record.started?.removed;
   const isChanged = facts.movedTo !== null && ranWith !== record.definition;
   const released = { to: facts.movedTo, ...(isChanged ? { ranWith, ...(removed && { removed }) } : {}) };
   facts.record = { ...record, ...releasedMark(facts), started: null, released };
-  facts.movedTo = null;
+  if (facts.instance === null) facts.movedTo = null;
   facts.confirmed = null;
   // Without a master the order would stay, and libvirt's next process would not count as unmanaged.
   if (record.handedBack !== undefined) delete context.state.orders[facts.vm];

@@ -29,6 +29,8 @@ export function evaluateOrder(world: WorldView, host: Host, step: VmStep): void 
     if (step.kind === "receive-copy" && step.from === other.node) continue;
     const state = other.copies.get(vm)?.state ?? "";
     if (step.kind === "resume-copy" && (state === "incoming" || state === "incoming-complete")) continue;
+    // The source of a completed migration can never run again.
+    if (state === "moved-out") continue;
     // A host that lost power and rebooted has no instances.
     if (world.oracle.stateOf(other.node).up) {
       world.violations.push(`INV-4: ${step.kind} ${vm}@${host.node} while ${vm}@${other.node} is ${state}`);

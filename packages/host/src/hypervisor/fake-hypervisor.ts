@@ -302,6 +302,10 @@ class FakeHypervisor implements Hypervisor {
     there.changed();
   }
 
+  async inheritMigration(): Promise<"failed"> {
+    return "failed";
+  }
+
   async cancelMigration(): Promise<void> {
     this.#assertAvailable();
   }

@@ -228,6 +228,15 @@ export interface Hypervisor {
    * complete and the local one has stopped for good. After MIGRATION_REFUSED, the local instance keeps running.
    */
   migrate(name: string, target: MigrationTarget): Promise<void>;
+  /**
+   * Returns what has become of a migration that an earlier process began. Without that process it can only fail or end, so
+   * its connection is reset if it hangs.
+   */
+  inheritMigration(
+    name: string,
+    resultFile: string,
+    destination: MemoryDestination,
+  ): Promise<MigrationResult>;
   /** Leaves any other job of the VM alone, such as a backup for which the migration waits. */
   cancelMigration(name: string): Promise<void>;
   /** Returns null if the VM's memory is not being sent. */
@@ -265,15 +274,23 @@ export interface Hypervisor {
   close(): Promise<void>;
 }
 
-export interface MigrationTarget {
-  /** The address to which the guest's memory is sent. */
+/** Where the guest's memory is sent. No other migration uses that port meanwhile. */
+export interface MemoryDestination {
   readonly address: string;
-  /** The TCP port of the target's libvirtd, used if there is no `socket`. */
   readonly port: number;
-  /** A local Unix socket that tunnels to the target's libvirtd. */
-  readonly socket: string | null;
-  /** Where QEMU meets the relays that encrypt the memory on its way to `address`. It is the same on both hosts. */
-  readonly relay?: { readonly loopback: string; readonly port: number } | undefined;
+}
+
+export type MigrationResult = "running" | "completed" | "failed";
+
+export interface MigrationTarget extends MemoryDestination {
+  /** A local Unix socket that tunnels to the target's libvirtd, or that daemon's TCP port. */
+  readonly libvirt: { readonly socket: string } | { readonly port: number };
+  /** The address on both hosts at which QEMU meets the relays that encrypt the memory. */
+  readonly loopback?: string | undefined;
+  /** The file for `inheritMigration`. */
+  readonly resultFile?: string;
+  /** May be called before the migration resolves: the target is complete, and the local instance can never run again. */
+  readonly onConfirmed?: () => void;
   /** The stored definition, whose storage marks a VM that was started outside Quorate gets on the target. */
   readonly definition?: string | undefined;
   /** Is called if the migration has also removed a persistent definition here. */

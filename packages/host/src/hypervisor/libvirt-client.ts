@@ -49,15 +49,18 @@ export class LibvirtClient {
   }
 
   async runOnExisting(name: string, command: DomainCommand, timeoutMs?: number): Promise<void> {
-    if ((await this.runOnActive(name, command, timeoutMs)) !== null) return;
-    throw new QuorateError(
-      "MACHINE_UNKNOWN",
-      `Libvirt has no running domain ${name}.`,
-      "Its state is checked again automatically.",
-    );
+    if ((await this.runOnActive(name, command, timeoutMs)) === null) throw noDomain(name);
   }
 
   async close(): Promise<void> {
     await Promise.all([this.session.close(), this.fullSession.close()]);
   }
+}
+
+export function noDomain(name: string): QuorateError {
+  return new QuorateError(
+    "MACHINE_UNKNOWN",
+    `Libvirt has no running domain ${name}.`,
+    "Its state is checked again automatically.",
+  );
 }

@@ -44,6 +44,8 @@ export class MigrationTracker {
   #possiblyMigrating: ReadonlySet<string> | null = null;
   /** The domains that were unmanaged, and have not run since. Another program may have migrated them here. */
   #unmanaged = new Set<string>();
+  /** The VMs that have been resumed, and whose arrival libvirt may not have forgotten yet. */
+  readonly #resumed = new Set<string>();
 
   async track<Result>(name: string, migrate: () => Promise<Result>): Promise<Result> {
     this.#ownMigrations.add(name);
@@ -63,6 +65,12 @@ export class MigrationTracker {
   forgetArrival(name: string): boolean {
     const wasUnmanaged = this.#unmanaged.delete(name);
     return this.#arrived.delete(name) || wasUnmanaged;
+  }
+
+  /** Until `discard` has made libvirt forget the arrival, a pause of the VM is not taken for it. */
+  discarding(name: string, discard: Promise<void>): void {
+    this.#resumed.add(name);
+    void discard.catch(() => this.#arrived.add(name)).finally(() => this.#resumed.delete(name));
   }
 
   /** The jobs of a domain that is not placed are left alone: a query competes with its owner's commands. */
@@ -120,7 +128,7 @@ export class MigrationTracker {
       case "between":
         return true;
       case "paused":
-        return !this.#arrived.has(name) && !this.#unmanaged.has(name);
+        return !this.#arrived.has(name) && !this.#unmanaged.has(name) && !this.#resumed.has(name);
     }
   }
 

@@ -3,7 +3,7 @@ import { completeDefinition } from "../definition/complete-definition.ts";
 import { copyBootFiles } from "./boot-files.ts";
 import type { HostResources } from "./host-resources.ts";
 import { currentJob } from "./guest-checks.ts";
-import type { MigrationTarget } from "./hypervisor.ts";
+import type { MemoryDestination, MigrationResult, MigrationTarget } from "./hypervisor.ts";
 import { parseDomain } from "../definition/parse-domain.ts";
 import { isStartedOutside, prepareDefinition } from "../definition/prepare-definition.ts";
 import { uuidOf } from "./domain-xml.ts";
@@ -14,46 +14,51 @@ import { withMarksOf } from "../storage/kinds.ts";
 import { withPreparedDisks } from "../definition/hotplugged-disks.ts";
 import { queryStates } from "./state-query.ts";
 import { withFile } from "./with-file.ts";
-import { MigrationConnections } from "./migration-connections.ts";
+import type { DomainProcess } from "./domain-states.ts";
+import { hostOf, resetIfStalled } from "./migration-connections.ts";
+import { DEFAULT_DOWNTIME_MS, FIRST_DOWNTIME_MS, nextDowntimeMs, setDowntime } from "./migration-downtime.ts";
+import { readResult, recordingResult, watchConfirmation } from "./migration-result.ts";
+import { virsh } from "./virsh.ts";
 import { migrationFlags, migrationRefused, parseMigrationProgress } from "./migration-job.ts";
-import { JOBS_TIMEOUT_MS, type LibvirtClient } from "./libvirt-client.ts";
+import { JOBS_TIMEOUT_MS, type LibvirtClient, noDomain } from "./libvirt-client.ts";
 import { listDomains, listSnapshots, liveDomains } from "./known-domains.ts";
 
 /** The longest timer that Node supports. The caller cancels a migration that makes no progress. */
 const MIGRATE_TIMEOUT_MS = 2 ** 31 - 1;
 const OUTGOING_MIGRATION = "Outgoing migration";
+/** How long the last round may stall. A migration that nobody has cancelled gets more time, since its target may be busy. */
+const STALL_MS = { cancelled: 1000, wanted: 4000 };
+
+interface Outgoing {
+  readonly destination: MemoryDestination;
+  downtimeMs: number;
+  progress: MigrationProgress | null;
+}
 
 /** Runs, watches and cancels the live migrations that leave this host. */
 export class OutgoingMigrations {
   readonly #libvirt: LibvirtClient;
   readonly #tracker: MigrationTracker;
   readonly #resources: HostResources;
-  readonly #connections: MigrationConnections;
+  readonly #statusDirectory: string;
+  readonly #outgoing = new Map<string, Outgoing>();
+  readonly #toRestore = new Set<string>();
 
-  constructor(libvirt: LibvirtClient, tracker: MigrationTracker, resources: HostResources) {
+  constructor(
+    libvirt: LibvirtClient,
+    tracker: MigrationTracker,
+    resources: HostResources,
+    statusDirectory: string,
+  ) {
     this.#libvirt = libvirt;
     this.#tracker = tracker;
     this.#resources = resources;
-    this.#connections = new MigrationConnections(libvirt.context);
+    this.#statusDirectory = statusDirectory;
   }
 
   async migrate(name: string, target: MigrationTarget): Promise<void> {
-    const { address, port, socket, relay, bandwidthMibPerS } = target;
-    const host = address.includes(":") ? `[${address}]` : address;
-    const flags = migrationFlags(bandwidthMibPerS);
-    const targetUri =
-      socket === null ? `qemu+tcp://${host}:${port}/system` : `qemu+unix:///system?socket=${socket}`;
-    const uris =
-      relay === undefined
-        ? [targetUri, `tcp://${host}`]
-        : [targetUri, `tcp://${relay.loopback}:${relay.port}`, "--listen-address", relay.loopback];
     const migrate = (more: readonly string[]) =>
-      this.#tracker.track(name, async () => {
-        const command = (domain: string) => ["migrate", ...flags, ...more, domain, ...uris];
-        await this.#connections.during(name, { host, port: relay?.port }, () =>
-          this.#libvirt.runOnExisting(name, command, MIGRATE_TIMEOUT_MS),
-        );
-      });
+      this.#tracker.track(name, () => this.#run(name, target, more));
     try {
       const gated = await this.#gatedXml(name, target);
       if (gated === null) return await migrate([]);
@@ -67,8 +72,45 @@ export class OutgoingMigrations {
     } catch (error) {
       if (!(error instanceof QuorateError) || error.code === "HYPERVISOR_DOWN") throw error;
       const snapshots = await listSnapshots(this.#libvirt, name).catch(() => []);
-      throw migrationRefused(name, error, { snapshots, hasTunnel: socket !== null });
+      throw migrationRefused(name, error, { snapshots, hasTunnel: "socket" in target.libvirt });
     }
+  }
+
+  async #run(name: string, target: MigrationTarget, more: readonly string[]): Promise<void> {
+    const { resultFile, onConfirmed = () => {} } = target;
+    const { context } = this.#libvirt;
+    const flags = [...migrationFlags(target.bandwidthMibPerS), ...more];
+    const command = (domain: string) => ["migrate", ...flags, domain, ...migrationUris(target)];
+    await setDowntime(this.#libvirt, name, FIRST_DOWNTIME_MS);
+    this.#outgoing.set(name, { destination: target, downtimeMs: FIRST_DOWNTIME_MS, progress: null });
+    const unwatch = watchConfirmation(this.#statusDirectory, name, onConfirmed);
+    try {
+      const uuid = await this.#libvirt.claims.uuidOf(name);
+      if (uuid === null) throw noDomain(name);
+      const recording = resultFile === undefined ? context : recordingResult(context, resultFile);
+      await virsh(recording, this.#libvirt.options(MIGRATE_TIMEOUT_MS), command(uuid));
+    } catch (error) {
+      // A QEMU that hangs would delay the report of the failure.
+      void setDowntime(this.#libvirt, name, DEFAULT_DOWNTIME_MS);
+      throw error;
+    } finally {
+      unwatch();
+      this.#outgoing.delete(name);
+    }
+  }
+
+  async inherit(name: string, resultFile: string, destination: MemoryDestination): Promise<MigrationResult> {
+    const { context } = this.#libvirt;
+    const result = await readResult(context, resultFile);
+    if (result === "running") await resetIfStalled(context, destination, STALL_MS.cancelled).catch(() => {});
+    if (result === "failed") this.#toRestore.add(name);
+    return result;
+  }
+
+  /** Call this after an inspection, which claims the VMs of the migrations that an earlier process has left. */
+  restoreDowntimes(): void {
+    for (const name of this.#toRestore) void setDowntime(this.#libvirt, name, DEFAULT_DOWNTIME_MS);
+    this.#toRestore.clear();
   }
 
   /**
@@ -102,10 +144,9 @@ export class OutgoingMigrations {
 
   async cancel(name: string): Promise<void> {
     const job = () => currentJob((command) => this.#libvirt.runOnActive(name, command, JOBS_TIMEOUT_MS));
-    let unproven: string[] = [];
     const running = await job().catch(async () => {
       // A migration that hangs may block the query too, and must still be aborted, even if the reset fails.
-      unproven = await this.#resetConnection(name).catch(() => []);
+      await this.#resetIfStalled(name, STALL_MS.cancelled);
       return OUTGOING_MIGRATION;
     });
     // `domjobabort` ends whichever job runs.
@@ -113,32 +154,42 @@ export class OutgoingMigrations {
     try {
       await this.#libvirt.runOnActive(name, (domain) => ["domjobabort", domain]);
     } catch (error) {
-      if (unproven.length > 0) throw unprovenConnection(name, unproven, error);
       if ((await job()) !== null) throw error;
     }
   }
 
-  async #resetConnection(name: string): Promise<string[]> {
-    // A small guest reaches its last round before the first sample of its progress.
-    const states = await queryStates(this.#libvirt.session).catch(() => []);
-    if (states.some((each) => each.name === name && each.process === "between"))
-      await this.#connections.noteSending(name);
-    return await this.#connections.resetIfStalled(name);
+  async progress(name: string): Promise<MigrationProgress | null> {
+    const command = (domain: string) => ["domjobinfo", domain, "--rawstats"];
+    const stats = await this.#libvirt.runOnActive(name, command, JOBS_TIMEOUT_MS).catch(async () => {
+      const isPaused = (each: DomainProcess) => each.name === name && each.process === "between";
+      if ((await queryStates(this.#libvirt.session)).some(isPaused))
+        await this.#resetIfStalled(name, STALL_MS.wanted);
+      // A busy host answers late, and a migration without samples would count as stalled.
+      return await this.#libvirt.runOnActive(name, command);
+    });
+    const progress = parseMigrationProgress(stats ?? "");
+    const outgoing = this.#outgoing.get(name);
+    if (progress === null || outgoing === undefined) return progress;
+    const downtimeMs = nextDowntimeMs(outgoing.downtimeMs, outgoing.progress, progress);
+    if (downtimeMs !== outgoing.downtimeMs) await setDowntime(this.#libvirt, name, downtimeMs);
+    Object.assign(outgoing, { downtimeMs, progress });
+    return progress;
   }
 
-  async progress(name: string): Promise<MigrationProgress | null> {
-    const stats = await this.#libvirt.runOnActive(name, (domain) => ["domjobinfo", domain, "--rawstats"]);
-    const progress = parseMigrationProgress(stats ?? "");
-    if (progress !== null) await this.#connections.noteSending(name).catch(() => {});
-    return progress;
+  async #resetIfStalled(name: string, withinMs: number): Promise<void> {
+    const destination = this.#outgoing.get(name)?.destination;
+    if (destination !== undefined)
+      await resetIfStalled(this.#libvirt.context, destination, withinMs).catch(() => {});
   }
 }
 
-function unprovenConnection(name: string, filters: readonly string[], cause: unknown): QuorateError {
-  return new QuorateError(
-    "TOOL_FAILED",
-    `The migration of ${name} hangs, and its connection cannot be told from another one that was opened at the same time.`,
-    `To reset the stalled ones, which may abort another program's migration, run on this host: ss -tK '( ${filters.join(" ) or ( ")} )'`,
-    { cause },
-  );
+function migrationUris({ address, port, libvirt, loopback }: MigrationTarget): string[] {
+  const host = hostOf(address);
+  const daemon =
+    "socket" in libvirt
+      ? `qemu+unix:///system?socket=${libvirt.socket}`
+      : `qemu+tcp://${host}:${libvirt.port}/system`;
+  return loopback === undefined
+    ? [daemon, `tcp://${host}:${port}`]
+    : [daemon, `tcp://${loopback}:${port}`, "--listen-address", loopback];
 }

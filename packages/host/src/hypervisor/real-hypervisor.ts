@@ -23,6 +23,8 @@ import type {
   LiveVm,
   ManagedVms,
   VmEnd,
+  MemoryDestination,
+  MigrationResult,
   MigrationTarget,
   ObservedVm,
 } from "./hypervisor.ts";
@@ -43,7 +45,7 @@ import { withFile } from "./with-file.ts";
 import { linesOf, SYSTEM_URI } from "./virsh.ts";
 import { MacAnnouncements } from "./mac-announcements.ts";
 import { isInContainer } from "../tools/host-mounts.ts";
-import { JOBS_TIMEOUT_MS, LibvirtClient } from "./libvirt-client.ts";
+import { JOBS_TIMEOUT_MS, LibvirtClient, noDomain } from "./libvirt-client.ts";
 import {
   listDefinitions,
   listDomains,
@@ -97,7 +99,12 @@ class RealHypervisor implements Hypervisor {
     this.#preparation = new StartPreparation(context);
     this.#events = new DomainEvents(context, this.#libvirt.reading);
     this.resources = createRealResources(context, this.#libvirt.options());
-    this.#outgoing = new OutgoingMigrations(this.#libvirt, this.#migrations, this.resources);
+    this.#outgoing = new OutgoingMigrations(
+      this.#libvirt,
+      this.#migrations,
+      this.resources,
+      this.#statusDirectory,
+    );
     this.#announcements = new MacAnnouncements(this.#libvirt.options(), this.#libvirt.fullSession);
   }
 
@@ -131,6 +138,7 @@ class RealHypervisor implements Hypervisor {
     );
     const isPlaced = (name: string) => !others.has(name) && managed(name)?.isPlaced === true;
     const seen = await this.#migrations.classify(states, (domains) => this.#jobsOf(domains), isPlaced);
+    this.#outgoing.restoreDowntimes();
     return seen.map((each) => ({ ...each, ...others.get(each.name) }));
   }
 
@@ -212,6 +220,8 @@ class RealHypervisor implements Hypervisor {
   }
 
   async receive(): Promise<void> {
+    // The guest would otherwise wait for the start of a virsh.
+    void this.#libvirt.fullSession.connect();
     await this.#preparation.makeDirectoryTraversable();
   }
 
@@ -246,14 +256,21 @@ class RealHypervisor implements Hypervisor {
   }
 
   async resume(name: string): Promise<void> {
+    const uuid = await this.#libvirt.claims.uuidOf(name);
+    if (uuid === null) throw noDomain(name);
     try {
-      await this.#libvirt.runOnExisting(name, (domain) => ["resume", domain]);
+      await this.#libvirt.fullSession.run({
+        line: `resume ${uuid}; domstate ${uuid}`,
+        parse: (text) => (/^running$/m.test(text) ? text : null),
+        runSeparately: () => this.#libvirt.runOnExisting(name, (domain) => ["resume", domain]).then(() => ""),
+      });
     } catch (error) {
       // The error is harmless if the VM is already running.
       const isRunning = (each: DomainProcess) => each.name === name && each.process === "running";
       if (!(await queryStates(this.#libvirt.session)).some(isRunning)) throw error;
     }
-    if (this.#migrations.forgetArrival(name)) await this.#discardArrival(name);
+    // The guest's network opens once this has resolved.
+    if (this.#migrations.forgetArrival(name)) this.#migrations.discarding(name, this.#discardArrival(name));
   }
 
   /** Reading the completed job makes libvirt forget it. Otherwise the next pause would look like a fresh arrival. */
@@ -285,6 +302,14 @@ class RealHypervisor implements Hypervisor {
 
   migrate(name: string, target: MigrationTarget): Promise<void> {
     return this.#outgoing.migrate(name, target);
+  }
+
+  inheritMigration(
+    name: string,
+    resultFile: string,
+    destination: MemoryDestination,
+  ): Promise<MigrationResult> {
+    return this.#outgoing.inherit(name, resultFile, destination);
   }
 
   cancelMigration(name: string): Promise<void> {

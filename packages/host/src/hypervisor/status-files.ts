@@ -4,8 +4,8 @@ import { join } from "node:path";
 
 /**
  * Libvirt's QEMU driver has a status file here for each running domain, and rewrites it before and after every change.
- * That is the only sign of a snapshot, for which there is no event. The content is private to libvirt, so only the
- * file's metadata is used.
+ * That is the only sign of a snapshot, for which there is no event. The content is private to libvirt, so nothing
+ * depends on it: `isConfirmed` only saves time.
  */
 export const STATUS_DIRECTORY = "/run/libvirt/qemu";
 

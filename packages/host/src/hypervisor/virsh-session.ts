@@ -59,6 +59,13 @@ export class VirshSession {
     return answer;
   }
 
+  /** Starts the session ahead of a command that must be quick. It never throws. */
+  async connect(): Promise<void> {
+    this.#isAnswering = this.#options.uri === SYSTEM_URI;
+    const parse = (text: string) => (text.includes(`${SYSTEM_URI}\n`) ? text : null);
+    await this.run({ line: "uri", parse, runSeparately: () => Promise.resolve("") }).catch(() => null);
+  }
+
   close(): Promise<void> {
     this.#closed = true;
     return this.#session.close();

@@ -163,6 +163,10 @@ export class HostStorage {
     );
   }
 
+  needsLeaving(number: number): boolean {
+    return [...this.#drivers.values()].some((driver) => driver.needsLeaving?.(number) === true);
+  }
+
   /** This and `release` ask every driver, because the instance's definition may be lost or replaced. */
   async leave(number: number): Promise<void> {
     for (const driver of this.#drivers.values()) await driver.leave?.(number);

@@ -14,6 +14,7 @@ import {
 import { runTool } from "../../src/tools/run-tool.ts";
 import { definitionOf, hypervisorSuite, type HypervisorWorld, PLACED, prepared } from "./hypervisor-suite.ts";
 import { connect, type OwnLibvirtd, startLibvirtd } from "./isolated-libvirtd.ts";
+import { migrationResultSuite } from "./migration-result-suite.ts";
 
 const URI = "qemu:///system";
 const AWAY = "10.77.0.2";
@@ -94,7 +95,7 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
       hangDaemon: () => process.kill(own.libvirtdPid, "SIGSTOP"),
       resumeDaemon: () => process.kill(own.libvirtdPid, "SIGCONT"),
       unreachableDisk: { xml: UNREACHABLE, source: "nbd:gone" },
-      target: { address: AWAY, port: 16_509, socket: null },
+      target: { address: AWAY, port: 49_215, libvirt: { port: 16_509 } },
       there: () => driverOf(away),
     };
   });
@@ -162,17 +163,7 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
     expect(await world.there().inspect(PLACED)).toEqual([{ name, state: "incoming-complete" }]);
   });
 
-  it("keep the statistics of another program's migration, and take it for no arrival after an adoption", async () => {
-    await world.hypervisor.start("a", definitionOf("a", 1));
-    await world.hypervisor.migrate("a", world.target);
-    const there = world.there();
-    const virsh = async (line: string) => (await runTool(away.context, ["virsh", line])).output;
-    await virsh("resume a");
-    await there.inspect(() => null);
-    expect(await virsh("domjobinfo a --completed --keep-completed")).toContain("Incoming migration");
-    await virsh("suspend a");
-    expect(await there.inspect(PLACED)).toEqual([{ name: "a", state: "paused", held: true }]);
-  });
+  migrationResultSuite(() => ({ world, shell, away }));
 
   it.each(["libvirt-sock", "libvirt-sock-ro"])("are watched read-only, even without %s", async (socket) => {
     const name = "Ann's VM";

@@ -11,6 +11,7 @@ mount -t devtmpfs devtmpfs /dev; mount -t proc proc /proc; mount -t sysfs sysfs 
 for module in $(cat /modules/order); do insmod /modules/$module.ko; done
 mkdir /mnt /run; mke2fs /dev/vda 1024; mount -t ext4 /dev/vda /mnt
 mkdir -p /sbin; ln -s /bin/busybox /sbin/hwclock
+printf '#!/bin/sh\\n' > /sbin/shutdown; chmod +x /sbin/shutdown
 exec qemu-ga --path $(ls /dev/vport*) --statedir /run
 `;
 const MODULES = [
@@ -19,7 +20,7 @@ const MODULES = [
 ];
 const CHANNEL = "<channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>";
 
-/** Writes the guest's initramfs into the lab's image directory, and returns its definition. It overwrites its disk. */
+/** Writes the guest's initramfs into the lab's image directory, and returns its definition. It overwrites its disk, and hangs when it is shut down. */
 export async function guestWithAgent(imageDirectory: string, guest: Guest): Promise<string> {
   const parts = { init: Buffer.from(INIT), modules: MODULES, programs: ["/usr/sbin/qemu-ga"], files: [] };
   writeFileSync(join(imageDirectory, `${INITRD_FILE}-agent`), await buildInitrd(ROOT, parts));

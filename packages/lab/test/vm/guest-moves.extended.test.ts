@@ -1,7 +1,7 @@
 /** What happens to real guests that reboot, hang, are backed up or are paused while the cluster moves them. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
 import { z } from "zod";
 import { DEFINITION_DIRECTORY, guestOf } from "../../src/guest/guests.ts";
 import { guestImageDirectory } from "../../src/host.ts";
@@ -12,6 +12,7 @@ import { guestWithAgent } from "./guest-agent.ts";
 
 const POLL = { timeout: 90_000, interval: 1000 };
 const FILES = "/var/lib/quorate-guests";
+const RECORDS = "/var/lib/quorate/machines/records.state";
 const URL = `http://${guestOf(1).address}/`;
 const READY = { state: "running", movingTo: null, health: { state: "ready" } };
 const BACKUP = `<domainbackup mode='pull'><server transport='unix' socket='/tmp/backup.sock'/>
@@ -98,9 +99,7 @@ describe.runIf(process.arch === "x64")("a guest", { timeout: 240_000 }, () => {
     const from = (await lineOf("vm1")).node;
     const [to = 0] = product.ids.filter((id) => id !== 2 && id !== from);
     await product.shell(2, `curl -s -m 5 ${URL}hang || true`);
-    // A move is refused for some seconds after the one that failed in the previous test.
-    const move = () => product.quorate(2, "vm", "move", "vm1", String(to));
-    await expect.poll(async () => (await move()).stderr, POLL).not.toContain("has just failed");
+    await move(to);
     await expect.poll(() => lineOf("vm1"), POLL).toMatchObject({ node: to });
     const { master } = await product.converged();
     await product.shell(2, `quorate master move ${master === 2 ? to : 2}`);
@@ -135,27 +134,76 @@ describe.runIf(process.arch === "x64")("a guest", { timeout: 240_000 }, () => {
     await expect.poll(lagS, POLL).toBeLessThan(10);
   });
 
-  it("runs on if the target dies while it is paused for the last round of its migration", async () => {
-    await product.shell(4, "quorate vm policy vm1 --probe-timeout 10m && quorate vm start vm1");
-    await expect.poll(() => lineOf("vm1"), POLL).toMatchObject(READY);
-    const from = (await lineOf("vm1")).node ?? 0;
-    const to = from === 8 ? 2 : 8;
-    decisions = [];
-    await product.shell(to, `nft '${PART_OF_A_MIGRATION}'`);
-    const moving = product.lab.quorate(4, ["vm", "move", "vm1", String(to), "--bandwidth", "1"], 200_000);
-    await expect.poll(() => lineOf("vm1"), POLL).toHaveProperty("migration.round");
-    // QEMU then sends all the remaining memory in its last round.
-    await product.shell(from, "virsh migrate-setmaxdowntime vm1 2000000");
-    await expect.poll(() => product.shell(from, "virsh domstate vm1"), POLL).toContain("paused");
-    expect(await product.shell(from, "timeout 3 virsh domjobinfo vm1; echo $?")).toMatch(/^124$/m);
-    await product.lab.kill(to);
-    await expect.poll(() => product.shell(from, "virsh domstate vm1"), POLL).toContain("running");
-    await expect.poll(() => lineOf("vm1"), POLL).toMatchObject({ ...READY, node: from });
-    await expect.poll(() => product.shell(4, `curl -fsS -m 2 ${URL}`), POLL).toMatch(/\d/);
-    expect((await moving).code).not.toBe(0);
-    expect(decided("STARTED|ENDED|MOVE_STALLED")).toEqual([]);
+  it("that hangs while its agent shuts it down is forced off", async () => {
+    await product.shell(4, "quorate vm stop vm2 --timeout 40s");
+    expect(decided("ENDED_HARD")).toEqual(["VM_ENDED_HARD vm2"]);
+    expect(decisions.filter((each) => each.startsWith("HYPERVISOR_DOWN"))).toEqual([]);
   });
+
+  it.each(["source", "target"] as const)(
+    "keeps its memory if the actuator of its %s crashes once the source has ended",
+    async (role) => {
+      await product.shell(4, "quorate vm policy vm1 --probe-timeout 10m && quorate vm start vm1");
+      const { from, to, run } = await beforeMove();
+      // The source cannot store its release while a mount covers the file.
+      await product.shell(from, `mount --bind ${RECORDS} ${RECORDS}`);
+      const moving = move(to);
+      await expect.poll(() => product.shell(from, "virsh list --name"), POLL).not.toContain("vm1");
+      await product.lab.signalNamed(role === "source" ? from : to, "failover-actuator", "SIGKILL");
+      await product.shell(from, `umount ${RECORDS}`);
+      await expect.poll(() => lineOf("vm1"), POLL).toMatchObject({ ...READY, node: to, copies: [{}] });
+      await expect.poll(runOfGuest, POLL).toBe(run);
+      await moving;
+      expect(decided("STARTED|ENDED")).toEqual([]);
+    },
+  );
+
+  it.each([
+    ["nothing else happens", "on", false],
+    ["the source's actuator crashes", "off", true],
+  ])(
+    "runs on if the network fails in the last round of its migration, and %s",
+    async (_, encryption, crashes) => {
+      await product.shell(4, `quorate config set migration_encryption=${encryption}`);
+      const { from, to, run } = await beforeMove();
+      await product.shell(to, `nft '${PART_OF_A_MIGRATION}'`);
+      const moving = move(to, "--bandwidth", "1");
+      await expect.poll(() => lineOf("vm1"), POLL).toHaveProperty("migration.round");
+      // QEMU then sends all the remaining memory in its last round.
+      await product.shell(
+        from,
+        "virsh migrate-setmaxdowntime vm1 2000000; until virsh domstate vm1 | grep -q paused; do :; done",
+      );
+      if (crashes) await product.lab.signalNamed(from, "failover-actuator", "SIGKILL");
+      await expect.poll(runOfGuest, { ...POLL, timeout: 40_000 }).toBe(run);
+      expect((await moving).code).not.toBe(0);
+      await product.shell(to, "nft delete table ip test");
+      await product.shell(from, "virsh migrate-setmaxdowntime vm1 300");
+      await expect.poll(() => lineOf("vm1"), POLL).toMatchObject({ ...READY, node: from });
+      expect(decided("STARTED|ENDED|MOVE_STALLED")).toEqual([]);
+    },
+  );
 });
+
+/** A move is refused for some seconds after one that has failed. */
+function move(to: number, ...options: string[]) {
+  const attempt = async () => {
+    const result = await product.lab.quorate(4, ["vm", "move", "vm1", String(to), ...options], 200_000);
+    return !result.stderr.includes("has just failed") && result;
+  };
+  return vi.waitUntil(attempt, { ...POLL, timeout: 200_000 });
+}
+
+async function beforeMove() {
+  await expect.poll(() => lineOf("vm1"), POLL).toMatchObject({ ...READY, copies: [{}] });
+  const from = (await lineOf("vm1")).node ?? 0;
+  decisions = [];
+  return { from, to: from === 8 ? 2 : 8, run: await vi.waitFor(runOfGuest, POLL) };
+}
+
+async function runOfGuest(): Promise<string> {
+  return z.object({ run: z.string() }).parse(JSON.parse(await product.shell(4, `curl -fsS -m 2 ${URL}`))).run;
+}
 
 function decided(codes: string): string[] {
   return decisions.filter((each) => new RegExp(`^VM_(${codes}) `).test(each));

@@ -48,6 +48,12 @@ export class VmChecker {
    * Checks INV-3 whenever a gate opens or an instance starts running, because every overlap begins with one of these.
    */
   noteActing(host: Host, vm: string): void {
+    const { state, isOutdated } = host.vmKernel?.instances.get(vm) ?? {};
+    if (state === "running" && isOutdated === true)
+      this.world.checker.violate(
+        "INV-3",
+        `${vm} runs on node ${host.id} with memory that is older than its disk`,
+      );
     if (!this.mayAct(host, vm)) return;
     const twin = otherNameOf(vm);
     for (const other of this.world.hosts.values()) {
@@ -107,6 +113,7 @@ export class VmChecker {
         const instance =
           other.up && !exempt.includes(other.id) ? other.vmKernel?.instances.get(order.vm) : undefined;
         if (instance === undefined || instance.hasOtherUuid === true || !other.nodeGates.open) continue;
+        if (instance.isConfirmed === true) continue;
         this.world.checker.violate(
           "INV-4",
           `node ${master.id}, master of term ${assignment.term}, gives ${order.vm} to node ${assignment.to}` +

@@ -4,6 +4,7 @@ import { directed } from "./directed.ts";
 import type { Generator } from "./generator.ts";
 import { leaseGrace } from "./lease-grace.ts";
 import { vmGenerators } from "./vms.ts";
+import { migrations } from "./migrations.ts";
 import { mixedVersions } from "./mixed-versions.ts";
 import { mixed } from "./mixed.ts";
 import { narrow } from "./narrow/index.ts";
@@ -35,6 +36,7 @@ export const GENERATORS: readonly Generator[] = [
   ...toolGenerators,
   ...leaseGrace,
   ...ringZero,
+  ...migrations,
 ];
 
 export function generatorNamed(name: string): Generator | undefined {

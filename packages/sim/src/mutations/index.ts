@@ -15,6 +15,7 @@ import { REACH } from "./reachability.ts";
 import { CONFIG_STORE_GUARDS } from "./config-store.ts";
 import { STAYING } from "./relocation.ts";
 import { LOST_CACHE_GUARDS } from "./lost-cache.ts";
+import { MIGRATION_GUARDS } from "./migrations.ts";
 import { REPLICATION_GUARDS } from "./replication.ts";
 import { SLOW_STEP_GUARDS } from "./slow-steps.ts";
 import { STORAGE_GUARDS } from "./storage.ts";
@@ -41,6 +42,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...STAYING,
   ...UNPROTECTED,
   ...LEASE_GRACE_GUARDS,
+  ...MIGRATION_GUARDS,
   ...STORAGE_GUARDS,
   ...SLOW_STEP_GUARDS,
   ...OLDER_HOST_GUARDS,

@@ -35,7 +35,9 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
   if (world.vmChecker === null) return false;
   switch (action.kind) {
     case "vm-end": {
-      const host = world.all.find((each) => each.up && each.vmKernel?.instances.has(action.vm));
+      const host = world.all.find(
+        ({ id, up, vmKernel }) => up && (action.node ?? id) === id && vmKernel?.instances.has(action.vm),
+      );
       if (host === undefined) return false;
       host.vmKernel?.end(action.vm, "died");
       host.actuator.vmsChanged();

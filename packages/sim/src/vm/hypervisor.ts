@@ -16,7 +16,7 @@ const WRITE_MAX_US = 45_000;
 const POLL_US = 20_000;
 
 /** The target host of a live migration. */
-type Target = Host & { readonly actuator: { vmsChanged(): void } };
+type Target = Host & { readonly actuator: { readonly incarnation: number; vmsChanged(): void } };
 
 export type HypervisorWorld = Timeline & {
   readonly cluster: ClusterSetup;
@@ -35,7 +35,7 @@ export type HypervisorWorld = Timeline & {
 export class Hypervisor {
   readonly kernel: VmKernel;
   private readonly host: Host;
-  private readonly world: HypervisorWorld;
+  readonly world: HypervisorWorld;
 
   constructor(host: Host, kernel: VmKernel, world: HypervisorWorld) {
     this.host = host;
@@ -105,8 +105,6 @@ export class Hypervisor {
       case "destroy-copy":
         kernel.end(vm, "destroyed");
         return { kind: "done" };
-      case "migrate-copy":
-        return this.migrated(vm, step.to);
       default:
         return failed("NOT_HERE");
     }
@@ -149,63 +147,10 @@ export class Hypervisor {
   }
 
   /** Returns the target host of a live migration, or null if it is off or unreachable. */
-  private targetOf(to: NodeId): Target | null {
+  targetOf(to: NodeId): Target | null {
     const { world } = this;
     const other = world.hosts.get(to);
     return other?.up === true && world.network.connects(this.host.id, to, world.cluster) ? other : null;
-  }
-
-  /** Begins a live migration. An instance is created on the target if the VM's disks can be opened there. */
-  migrationBegins(vm: string, to: NodeId): void {
-    const source = this.kernel.instances.get(vm);
-    const other = this.targetOf(to);
-    const kernel = other?.vmKernel;
-    if (source?.state !== "running" || other === null || kernel === undefined || kernel === null) return;
-    if (other.storageGone !== null || !kernel.isOpen(vm, "storage") || kernel.instances.has(vm)) return;
-    if (this.isOnNfs(vm) && !kernel.mounts.has(vm)) return;
-    kernel.instances.set(vm, { state: "incoming", execution: null, migration: null });
-    kernel.ends.delete(vm);
-    source.migration = { to, cancelled: false };
-    other.actuator.vmsChanged();
-  }
-
-  /**
-   * As in QEMU, a migration hangs on its last writes until the storage responds or the connection is reset, even if it
-   * was cancelled.
-   */
-  migrationHangs(vm: string): boolean {
-    const migration = this.kernel.instances.get(vm)?.migration ?? null;
-    if (this.world.storage.kindOf(vm) !== "nbd") return migration !== null && this.kernel.cannotDrain(vm);
-    return migration !== null && migration.lostStorage !== true && this.host.storageGone === "silent";
-  }
-
-  /**
-   * Ends a live migration. On success the target has the whole state and stays paused; on failure the source keeps
-   * running.
-   */
-  private migrated(vm: string, to: NodeId): VmOutcome {
-    const { host, kernel } = this;
-    const source = kernel.instances.get(vm);
-    const migration = source?.migration ?? null;
-    if (source !== undefined) source.migration = null;
-    const other = this.targetOf(to);
-    const target = other?.vmKernel?.instances.get(vm);
-    // All of the guest's writes must be acknowledged first, so the source needs its storage.
-    const ready =
-      source?.state === "running" && kernel.isOpen(vm, "storage") && host.storageGone !== "silent";
-    if (!ready || migration === null || migration.cancelled || target?.state !== "incoming") {
-      // The receiving QEMU exits when the migration fails. A real one behind a cut would notice that later.
-      const there = this.world.hosts.get(to)?.vmKernel?.instances;
-      if (migration !== null && there?.get(vm)?.state === "incoming") there.delete(vm);
-      return failed("MIGRATION_FAILED");
-    }
-    source.state = "moved-out";
-    target.state = "incoming-complete";
-    target.execution = source.execution;
-    for (const execution of kernel.flush(vm)) this.world.storage.arrive(execution, `node ${host.id}`);
-    this.world.countFault("vm-moved");
-    other?.actuator.vmsChanged();
-    return { kind: "done" };
   }
 }
 

@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import type { GateOpening, InstanceEnd, SeenInstance } from "@quorate/core-vm";
+import type { GateOpening, InheritedMigration, InstanceEnd, SeenInstance } from "@quorate/core-vm";
 import type { StorageKind } from "../schedule.ts";
 import type { Execution } from "./storage.ts";
 
@@ -7,6 +7,10 @@ export type GuestInstance = {
   state: SeenInstance["state"];
   execution: Execution | null;
   migration: { to: NodeId; cancelled: boolean; lostStorage?: true } | null;
+  /** It is the source of a live migration, and libvirt is ending it. */
+  isConfirmed?: true;
+  /** It is the complete target of a live migration whose source has run on. */
+  isOutdated?: true;
   /** QEMU paused the guest because a write failed. */
   hasDiskError?: boolean;
   isIdle?: boolean;
@@ -69,6 +73,8 @@ export class VmKernel {
   readonly starts = new Map<string, { orderedAtUs: number; wasReset: boolean; restores: boolean }>();
   /** The NFS mounts in flight for live migrations. Destroying the VM aborts its mount. */
   readonly arrivals = new Map<string, { isAborted: boolean }>();
+  /** The outgoing live migrations, as the real actuator notes them in the run directory. */
+  readonly migrationNotes = new Map<string, InheritedMigration & { incarnation: number }>();
   /** The lock that the SAN driver's child processes hold. */
   isJoining = false;
   private readonly gates = new Map<string, { network: boolean; storage: boolean; untilUs: number }>();

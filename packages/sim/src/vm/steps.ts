@@ -3,6 +3,7 @@ import type { VmOutcome, VmStep } from "@quorate/core-vm";
 import type { LoopProcess } from "../processes/loop-process.ts";
 import { failed, hasReleasedEnded, type Hypervisor } from "./hypervisor.ts";
 import type { GuestInstance, VmKernel } from "./kernel.ts";
+import { migrate } from "./migration.ts";
 import { fence, join } from "./san-steps.ts";
 import { mountForArrival, shutDown } from "./waiting-steps.ts";
 
@@ -11,8 +12,6 @@ const LIBVIRT_MIN_US = 20_000;
 const LIBVIRT_MAX_US = 60_000;
 const START_MIN_US = 60_000;
 const START_MAX_US = 200_000;
-const MIGRATE_MIN_US = 150_000;
-const MIGRATE_MAX_US = 900_000;
 /** A pause or resume that waits for the guest's requests is given up after this long. */
 const LIBVIRT_TIMEOUT_US = 4_000_000;
 /** As in the real driver. */
@@ -68,20 +67,18 @@ export function executeVmStep(
       return shutDown(actuator, kernel, step, answer);
     case "start-copy":
       return start(actuator, hypervisor, step, answer);
+    case "migrate-copy":
+      return migrate(actuator, hypervisor, step, answer);
     case "receive-copy":
     case "pause-copy":
     case "resume-copy":
-    case "destroy-copy":
-    case "migrate-copy": {
+    case "destroy-copy": {
       if (step.kind === "receive-copy" && hypervisor.isOnNfs(step.vm))
         return mountForArrival(actuator, hypervisor, step, answer);
-      const [minUs, maxUs] = durationRangeUs(step);
       const { boot } = host;
-      // libvirt lists its domains during a migration.
-      const pending = step.kind === "migrate-copy" ? 0 : 1;
       const finish: Answer = (outcome) => {
-        if (host.boot === boot) kernel.pending -= pending;
-        if (actuator.incarnation !== incarnation) return pending === 0 ? kernel.notifyChanged() : undefined;
+        if (host.boot === boot) kernel.pending -= 1;
+        if (actuator.incarnation !== incarnation) return;
         if (step.kind === "resume-copy" && outcome.kind === "done") kernel.pausedByUs.delete(step.vm);
         answer(outcome);
       };
@@ -90,16 +87,12 @@ export function executeVmStep(
         if (step.kind === "pause-copy") kernel.pausedByUs.add(step.vm);
         const arrival = step.kind === "destroy-copy" ? kernel.arrivals.get(step.vm) : undefined;
         if (arrival !== undefined) arrival.isAborted = true;
-        kernel.pending += pending;
+        kernel.pending += 1;
         const fromUs = host.nowUs() + host.commandUs();
-        if (step.kind === "migrate-copy")
-          host.world.at(fromUs, () => {
-            if (host.up && host.boot === boot) hypervisor.migrationBegins(step.vm, step.to);
-          });
         const end = (): void => {
           if (!host.up || host.boot !== boot) return;
           if (kernel.hooked.has(step.vm)) return host.world.after(POLL_US, end);
-          if (step.kind === "migrate-copy" && hypervisor.migrationHangs(step.vm))
+          if (step.kind === "destroy-copy" && kernel.instances.get(step.vm)?.isConfirmed === true)
             return host.world.after(POLL_US, end);
           const drains = step.kind === "pause-copy" || step.kind === "resume-copy";
           if (!drains || !kernel.cannotDrain(step.vm)) return finish(hypervisor.execute(step));
@@ -107,7 +100,7 @@ export function executeVmStep(
           if (step.kind === "pause-copy") hypervisor.pauseLate(step.vm);
           finish(failed("TIMEOUT"));
         };
-        host.world.at(fromUs + random.between(minUs, maxUs), end);
+        host.world.at(fromUs + random.between(LIBVIRT_MIN_US, LIBVIRT_MAX_US), end);
       });
     }
     case "cancel-migration":
@@ -136,11 +129,6 @@ export function executeVmStep(
     default:
       return assertNever(step);
   }
-}
-
-function durationRangeUs(step: VmStep): [number, number] {
-  if (step.kind === "migrate-copy") return [MIGRATE_MIN_US, MIGRATE_MAX_US];
-  return [LIBVIRT_MIN_US, LIBVIRT_MAX_US];
 }
 
 /**
@@ -216,7 +204,10 @@ function inspect(
         ? { held: true as const }
         : {}),
     }));
-    return { kind: "copies-seen" as const, copies: instances, ends };
+    const migrations = [...kernel.migrationNotes.values()].flatMap(({ incarnation: by, ...note }) =>
+      by === incarnation ? [] : note,
+    );
+    return { kind: "copies-seen" as const, copies: instances, ends, migrations };
   };
   const poll = () => {
     if (actuator.incarnation !== incarnation) return;

@@ -39,7 +39,7 @@ export interface VmDeps {
   readonly pauses: OwnPauses;
   readonly holds: DiskHolds;
   readonly storage: VmStorage;
-  readonly migrations: Pick<Migrations, "send" | "cancel">;
+  readonly migrations: Pick<Migrations, "send" | "awaitEnd" | "inherited" | "forget" | "cancel">;
   readonly processors: Pick<Processors, "checkArrival">;
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
   guard(): Pick<GuardWatch, "whileStarting" | "expectArrival">;
@@ -54,6 +54,8 @@ export interface VmDeps {
   likelyHolders(): readonly NodeId[];
   /** A VM's record, from any source that this host knows. */
   recordOf(vm: string): VmRecord | null;
+  /** Whether this host has no unreleased record of the VM on disk. */
+  isReleased(vm: string): boolean;
   identityOf(vm: string): ReturnType<typeof identityOf>;
   /** Takes the names of all running domains. */
   inspected(names: readonly string[]): void;
@@ -93,6 +95,8 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       // reports no instances. A host that may have a VM waits for libvirt itself, because a container may merely lack
       // libvirt's directory.
       const hasNone = !deps.mayHaveVms() && (await hypervisor.isAbsent());
+      // The results come first, so that the domains are not listed as they were before one.
+      const migrations = await deps.migrations.inherited();
       const domains = hasNone ? [] : await domainsOf(deps);
       deps.inspected(domains.map(({ name }) => name));
       const seen = [...domains, ...deps.holds.inspect()].filter(({ name }) => isVmName(name));
@@ -107,7 +111,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
         }),
         ...(held === true && !deps.pauses.has(name) && { held }),
       }));
-      return { kind: "copies-seen", copies, ends };
+      return { kind: "copies-seen", copies, ends, ...(migrations.length > 0 && { migrations }) };
     }
     case "inspect-gates": {
       if (!(await ruleset.isNeeded())) return { kind: "gates-seen", open: [] };
@@ -140,6 +144,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       await ruleset.load();
       await gate.resetStorage(step.vm, { keepsIdle: await keepsIdle(step, hypervisor) });
       await deps.storage.reset(step.vm, step.ended);
+      if (step.ended && deps.isReleased(step.vm)) deps.migrations.forget(step.vm);
       return DONE;
     }
     case "join-storage":
@@ -189,7 +194,6 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
     case "migrate-copy":
       await deps.domains().prepareMigration(step.vm);
       await deps.migrations.send(step);
-      await deps.storage.leave(step.vm);
       return DONE;
     case "cancel-migration":
       await deps.migrations.cancel(step.vm);
@@ -248,7 +252,11 @@ async function keepsIdle(step: VmStep & { kind: "reset-storage" }, hypervisor: H
   return step.keepsIdle === true && !(await hypervisor.isPauseStuck(step.vm).catch(() => true));
 }
 
-async function destroy({ vm, isGone }: VmStep & { kind: "destroy-copy" }, deps: VmDeps): Promise<void> {
+async function destroy(
+  { vm, isGone, hasMoved }: VmStep & { kind: "destroy-copy" },
+  deps: VmDeps,
+): Promise<void> {
+  if (hasMoved === true) await deps.migrations.awaitEnd(vm);
   const hasNoProcess =
     isGone === true || deps.toolSnapshots().isWaiting(vm) || (await deps.released().hasEnded(vm));
   await Promise.all([deps.hypervisor.destroy(vm, { isGone: hasNoProcess }), deps.storage.abort(vm)]);

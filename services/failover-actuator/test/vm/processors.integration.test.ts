@@ -60,13 +60,16 @@ describe("a host compares processors itself, whatever the master has ordered", (
   ];
 
   it("as the source", async () => {
+    const placement = { term: 1, number: 1 };
     const newer: typeof older = [
       [PASSTHROUGH, { reports: OWN }, true],
       [PASSTHROUGH, { reports: { name: "another" } }, false],
     ];
     for (const [xml, peer, isSent] of [...newer, ...older]) {
       const { migrations, there } = await hostWith(xml, peer);
-      const sent = await isAccepted(migrations.send({ kind: "migrate-copy", vm: "vm1", to: 8 }));
+      const sent = await isAccepted(
+        migrations.send({ kind: "migrate-copy", vm: "vm1", to: 8, placement, target: placement }),
+      );
       expect([sent, there.guests.has("vm1")], JSON.stringify(peer)).toEqual([isSent, isSent]);
     }
   });

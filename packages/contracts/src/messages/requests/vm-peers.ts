@@ -52,8 +52,8 @@ export const VM_PEER_REQUESTS = {
       from: NodeIdSchema,
       relay: MigrationRelaySchema.optional(),
     }),
-    /** An older version starts no relay, and names no port. */
-    answer: answer({ relayPort: z.int().optional() }),
+    /** `port` is for a migration without a relay. An older version may name neither. */
+    answer: answer({ relayPort: z.int().optional(), port: z.int().optional() }),
   })),
   /** Locates a device, a logical volume or a volume group of this host on a SAN. */
   "storage-find": verb(() => ({

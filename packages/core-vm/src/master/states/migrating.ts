@@ -1,4 +1,4 @@
-import { type InstanceFailure, isOptionalMove, startLimitMs } from "@quorate/contracts";
+import { type InstanceFailure, isOptionalMove, type NodeId, startLimitMs } from "@quorate/contracts";
 import { waitsUntil, wakeAt } from "@quorate/core-step";
 import { MOVE_STALLED } from "../../agent/migration.ts";
 import { inspectEveryUs } from "../../agent/state.ts";
@@ -92,9 +92,9 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
     }
     const lost =
       isFenced(context, migration.to) || (holdsNone(context, migration.to, vm) && instance === null);
-    // The target's report may still be on its way. If the target is still waiting after two inspections, its
-    // failover-actuator was restarted meanwhile and has destroyed what arrived.
-    const leftAtUs = migration.leftAtUs ?? context.nowUs;
+    // The target's report may still be on its way. If the target is still waiting after two inspections, what arrived
+    // has died. A target that cannot look may have the only instance, and no other could be started before its answer.
+    const leftAtUs = (canLook(context, migration.to) ? migration.leftAtUs : null) ?? context.nowUs;
     updateMigration(entry, { leftAtUs });
     const { tokenUs } = context.state.config;
     const limitUs = 2 * (isSameInstance(instance, migration.target) ? inspectEveryUs(tokenUs) : tokenUs);
@@ -128,6 +128,13 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
     code: MOVE_STALLED,
     message: "no progress was reported for ten minutes or more",
   });
+}
+
+function canLook(context: RelocatorContext, node: NodeId): boolean {
+  const { config, reportedAtUs } = context.state;
+  const report = reportOf(context, node);
+  const isRecent = context.nowUs - (reportedAtUs[node] ?? 0) < config.tokenUs;
+  return report !== null && isRecent && report.hypervisorSilent !== true;
 }
 
 function completeMove(context: RelocatorContext, entry: MigratingEntry): void {

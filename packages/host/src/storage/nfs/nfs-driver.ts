@@ -161,6 +161,11 @@ class NfsDriver implements StorageDriver {
     return this.#attachments.get(number)?.client ?? null;
   }
 
+  /** QEMU's own mount namespace keeps the client, and with it the delegations, until the process has exited. */
+  needsLeaving(number: number): boolean {
+    return this.#isAttached(number);
+  }
+
   async leave(number: number): Promise<void> {
     if (!this.#isAttached(number)) return;
     await this.#shell.run("leave", [mountsDirectoryOf(number)], LEAVE_TIMEOUT_MS);

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import {
   MIGRATION_PORTS,
+  type MigrationNote,
   type MigrationProgress,
   type NodeId,
   QuorateError,
@@ -9,15 +10,20 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
-import type { VmStep } from "@quorate/core-vm";
+import type { InheritedMigration, VmStep } from "@quorate/core-vm";
 import type { Hypervisor } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
+import type { VmStorage } from "../storage/vm-storage.ts";
+import { MigrationNotes } from "./notes.ts";
+import { anyPort } from "./ports.ts";
 import { type Processors, runsWith } from "./processors.ts";
 import { newMigrationRelay } from "./relay.ts";
 import type { MigrationTunnels } from "./tunnel.ts";
 
 export interface MigrationsOptions {
   readonly hypervisor: Hypervisor;
+  readonly runDir: string;
+  readonly storage: Pick<VmStorage, "needsLeaving" | "leave">;
   readonly definitions: Pick<Definitions, "peek">;
   readonly processors: Pick<Processors, "checkDeparture">;
   readonly tunnels: Pick<MigrationTunnels, "open" | "cancel">;
@@ -37,21 +43,76 @@ export interface MigrationsOptions {
 
 const POLL_MS = 1000;
 
+type MigrateStep = VmStep & { kind: "migrate-copy" };
+
 /** Carries out this host's part of live migrations. */
 export class Migrations {
   readonly #options: MigrationsOptions;
+  readonly #notes: MigrationNotes;
+  /** The migrations that libvirt has not ended yet. None of them rejects. */
+  readonly #sending = new Map<VmId, Promise<unknown>>();
+  readonly #inherited: Map<VmId, MigrationNote & Pick<InheritedMigration, "result">>;
 
   constructor(options: MigrationsOptions) {
     this.#options = options;
+    this.#notes = new MigrationNotes(options.runDir);
+    this.#inherited = new Map(this.#notes.readAll().map((note) => [note.vm, { ...note, result: "running" }]));
   }
 
-  async send({ vm, to, bandwidthMibPerS }: VmStep & { kind: "migrate-copy" }): Promise<void> {
+  /** Resolves as soon as the target is complete and can use the storage, and the local instance can never run again. */
+  async send(step: MigrateStep): Promise<void> {
+    const { vm } = step;
+    const { storage } = this.#options;
+    const confirmed = Promise.withResolvers<void>();
+    this.#inherited.delete(vm);
+    const sent = this.#send(step, confirmed.resolve);
+    this.#sending.set(
+      vm,
+      sent.catch(() => null).finally(() => this.#sending.delete(vm)),
+    );
+    try {
+      await Promise.race([sent, confirmed.promise]);
+    } catch (error) {
+      this.#notes.delete(vm);
+      throw error;
+    }
+    if (!storage.needsLeaving(vm)) return;
+    await this.awaitEnd(vm);
+    await storage.leave(vm);
+  }
+
+  /** Resolves once libvirt has removed the source of the VM's migration. */
+  async awaitEnd(vm: VmId): Promise<void> {
+    await this.#sending.get(vm);
+  }
+
+  /** Returns the migrations that an earlier incarnation began. */
+  async inherited(): Promise<InheritedMigration[]> {
+    const { hypervisor, storage } = this.#options;
+    const follow = async (note: MigrationNote & Pick<InheritedMigration, "result">) => {
+      const { vm, destination } = note;
+      if (note.result !== "running") return;
+      note.result = await hypervisor.inheritMigration(vm, this.#notes.resultFileOf(vm), destination);
+      if (note.result === "completed") await storage.leave(vm);
+    };
+    await Promise.all([...this.#inherited.values()].map(follow));
+    return [...this.#inherited.values()].map(({ destination: _own, ...migration }) => migration);
+  }
+
+  /** Call this when nothing is left of the VM here, and its release is on disk. */
+  forget(vm: VmId): void {
+    this.#inherited.delete(vm);
+    this.#notes.delete(vm);
+  }
+
+  async #send(step: MigrateStep, onConfirmed: () => void): Promise<void> {
+    const { vm, to, placement, target, bandwidthMibPerS } = step;
     const { hypervisor, tunnels } = this.#options;
-    const target = this.#options.targetOf(to);
-    if (target === null)
+    const host = this.#options.targetOf(to);
+    if (host === null)
       throw new QuorateError("NODE_UNKNOWN", `Node ${to} is not in the node list.`, "Name another node.");
     await this.#options.processors.checkDeparture(vm, to);
-    const encryption = this.#options.isEncrypted() ? newMigrationRelay(target.address) : undefined;
+    const encryption = this.#options.isEncrypted() ? newMigrationRelay(host.address) : undefined;
     const tunnel = await tunnels.open(vm, to, encryption);
     const relay = tunnel?.relay ?? undefined;
     const ended = new AbortController();
@@ -65,16 +126,21 @@ export class Migrations {
         (report === undefined || report.features?.includes("migration-relay") === true)
       )
         throw new QuorateError("MIGRATION_REFUSED", `Node ${to} does not answer.`, "Try again.");
-      const limit = bandwidthMibPerS ?? this.#options.bandwidthMibPerS();
-      const copiesBootFiles = this.#options.reportOf(to)?.features?.includes("boot-file-copies") === true;
       const record = this.#options.recordOf(vm);
+      const destination = { address: host.address, port: tunnel?.port ?? anyPort() };
+      this.#notes.add({ vm, placement, to, target, destination });
       await hypervisor.migrate(vm, {
-        ...target,
+        ...destination,
+        libvirt: tunnel === null ? { port: host.port } : { socket: tunnel.path },
+        loopback: relay && encryption?.loopback,
         definition: record === null ? undefined : this.#options.definitions.peek(runsWith(record))?.xml,
-        socket: tunnel?.path ?? null,
-        relay: encryption && relay && { loopback: encryption.loopback, port: relay.port },
-        bandwidthMibPerS: limit,
-        copiesBootFiles,
+        bandwidthMibPerS: bandwidthMibPerS ?? this.#options.bandwidthMibPerS(),
+        copiesBootFiles: report?.features?.includes("boot-file-copies") === true,
+        resultFile: this.#notes.resultFileOf(vm),
+        onConfirmed: () => {
+          ended.abort();
+          onConfirmed();
+        },
         onUndefined: () => {
           const message = `libvirt's definition of ${vm} was removed here, because the VM was migrated to node ${to}.`;
           this.#options.logReason({ code: "VM_DEFINITION_TAKEN_OVER", message, facts: { vm } });

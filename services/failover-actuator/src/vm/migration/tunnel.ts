@@ -12,6 +12,7 @@ import {
   VmTunnelSchema,
 } from "@quorate/contracts";
 import type { Bus, BusSubscription } from "@quorate/runtime";
+import { anyPort, nextFreePort } from "./ports.ts";
 import { type Relay, startSourceRelay, startTargetRelay } from "./relay.ts";
 
 /** libvirt's root-only sockets, in the order that its clients use. Beside virtqemud, the second is only a proxy's. */
@@ -33,6 +34,8 @@ export interface Tunnel {
   readonly path: string;
   /** Null if the memory travels unencrypted. */
   readonly relay: Relay | null;
+  /** The target's port for the memory. */
+  readonly port: number;
   close(): Promise<void>;
 }
 
@@ -89,7 +92,7 @@ export class MigrationTunnels {
     let relay: Relay | null = null;
     try {
       const body = { vm, id, from: this.#bus.nodeId, relay: encryption };
-      const { relayPort } = await this.#bus.request(
+      const { relayPort, port = relayPort ?? anyPort() } = await this.#bus.request(
         "failover-actuator",
         "machine-receive",
         to,
@@ -98,7 +101,7 @@ export class MigrationTunnels {
       );
       if (encryption !== undefined && relayPort !== undefined)
         relay = await startSourceRelay(encryption, relayPort);
-      return await this.#listen({ vm, to, id, relay }, withdraw);
+      return await this.#listen({ vm, to, id, relay, port }, withdraw);
     } catch (error) {
       relay?.close();
       withdraw();
@@ -108,7 +111,7 @@ export class MigrationTunnels {
   }
 
   async #listen(
-    { vm, to, id, relay }: { vm: string; to: NodeId; id: string; relay: Relay | null },
+    { vm, to, id, relay, port }: { vm: string; to: NodeId; id: string } & Pick<Tunnel, "relay" | "port">,
     withdraw: () => void,
   ): Promise<Tunnel> {
     const directory = await mkdtemp(join(this.#directory, "move-"));
@@ -123,6 +126,7 @@ export class MigrationTunnels {
     return {
       path,
       relay,
+      port,
       close: async () => {
         relay?.close();
         server.close();
@@ -153,7 +157,7 @@ export class MigrationTunnels {
     id: string;
     from: NodeId;
     relay?: MigrationRelay | undefined;
-  }): Promise<{ relayPort?: number }> {
+  }): Promise<{ relayPort: number } | { port: number }> {
     const { vm, id, from } = body;
     if (!this.#expects(vm, from)) {
       throw new QuorateError(
@@ -170,7 +174,7 @@ export class MigrationTunnels {
     const relay = body.relay === undefined ? null : await startTargetRelay(body.relay);
     this.#join(id, connect(path), from, relay);
     setTimeout(() => this.#channels.get(id)?.received === 0 && this.#end(id), UNUSED_LIMIT_MS).unref();
-    return relay === null ? {} : { relayPort: relay.port };
+    return relay === null ? { port: await nextFreePort() } : { relayPort: relay.port };
   }
 
   #join(id: string, socket: Socket, peer: NodeId, relay: Relay | null): void {

@@ -228,6 +228,11 @@ export class VmStorage {
       await this.#attempt("leave", vm, `the images of ${vm} may be busy for a while`);
   }
 
+  needsLeaving(vm: VmId): boolean {
+    const number = this.#options.ruleset.numberOf(vm);
+    return number !== undefined && this.host.needsLeaving(number);
+  }
+
   /** Follows a completed live migration. A failure is only logged, because the VM belongs to the target by now. */
   leave(vm: VmId): Promise<void> {
     return this.#attempt("leave", vm, `${vm} may wait for its storage on its new host`);

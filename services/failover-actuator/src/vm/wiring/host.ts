@@ -108,6 +108,8 @@ export function createHostParts(
     definitions,
     tunnels,
     logReason,
+    runDir: context.runDir,
+    storage,
     targetOf: (target) => later().networks.migrationTarget(target),
     reportOf,
     recordOf: (vm) => later().vmLoop.host.vms[vm]?.record ?? null,

@@ -140,6 +140,7 @@ function createStepDeps(
     diskSwitchOf: (vm) => later().replicated.switchOf(vm),
     likelyHolders: otherNodes,
     recordOf: (vm) => later().vmLoop.inventory.recordOf(vm),
+    isReleased: (vm) => later().vmLoop.host.vms[vm]?.saved?.released !== null,
     identityOf: (vm) => identityOf(later().vmLoop.host, vm, later().vmLoop.inventory.recordOf(vm)),
     inspected: (names) => later().domains.onInspected(names),
     mayHaveVms: () =>

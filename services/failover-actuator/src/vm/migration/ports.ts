@@ -1,0 +1,28 @@
+/** The ports for unencrypted live migrations. Quorate names one, so that it can tell its connection from others. */
+import { randomInt } from "node:crypto";
+import { createServer } from "node:net";
+import { MIGRATION_PORTS } from "@quorate/contracts";
+
+/** libvirt takes the ports of its own migrations from the other end of the range. */
+const COUNT = 32;
+let turn = 0;
+
+/** The ports are used in turn, because QEMU binds one only later. If all are taken, its error tells that. */
+export async function nextFreePort(): Promise<number> {
+  for (let tries = 1; ; tries += 1) {
+    const port = MIGRATION_PORTS.last - (turn++ % COUNT);
+    if (tries === COUNT || (await isFree(port))) return port;
+  }
+}
+
+/** For the target of an older version, which names none. */
+export function anyPort(): number {
+  return MIGRATION_PORTS.last - randomInt(COUNT);
+}
+
+function isFree(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer((socket) => socket.destroy());
+    server.once("error", () => resolve(false)).listen(port, () => server.close(() => resolve(true)));
+  });
+}
