@@ -322,6 +322,7 @@ async function start(
   step: VmStep & { kind: "start-copy" | "receive-copy" },
   deps: VmDeps,
 ): Promise<VmOutcome> {
+  deps.migrations.forget(step.vm);
   // The VM must be in the gate's tables before its instance exists. A live migration creates the target instance
   // itself.
   await addToRuleset(step.record, deps);

@@ -1,7 +1,7 @@
 import type { Processor, VmRecord, VmReport } from "@quorate/contracts";
 import { hostProcessor, vmNumber, prepareDefinition, runningCpu } from "@quorate/host";
 import { createFakeHypervisor, FakeVms } from "@quorate/host/fakes";
-import { until } from "@quorate/testing";
+import { temporaryDirectory, until } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { Migrations, type MigrationsOptions } from "../../src/vm/migration/migrations.ts";
 import { Processors, type ProcessorsOptions } from "../../src/vm/migration/processors.ts";
@@ -29,6 +29,8 @@ async function hostWith(xml: string, peer: Peer) {
   const options = {
     bus: { nodeId: 4, request },
     hypervisor,
+    runDir: temporaryDirectory(),
+    storage: { needsLeaving: () => false, leave: async () => {} },
     definitions: { peek: () => known, find: async () => known },
     tunnels: { open: async () => null, cancel: () => {} },
     targetOf: () => ({ address: "there", port: 1 }),

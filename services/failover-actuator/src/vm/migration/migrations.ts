@@ -10,7 +10,7 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
-import type { InheritedMigration, VmStep } from "@quorate/core-vm";
+import { type InheritedMigration, samePlacement, type VmStep } from "@quorate/core-vm";
 import type { Hypervisor } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
@@ -76,9 +76,19 @@ export class Migrations {
       this.#notes.delete(vm);
       throw error;
     }
-    if (!storage.needsLeaving(vm)) return;
-    await this.awaitEnd(vm);
+    if (storage.needsLeaving(vm) || this.#mayLockOnCeph(vm)) await this.awaitEnd(vm);
     await storage.leave(vm);
+  }
+
+  /** QEMU gives an RBD image's lock back when it closes the image, for which its gate must still be open. */
+  #mayLockOnCeph(vm: VmId): boolean {
+    const xml = this.#definitionOf(vm);
+    return xml === undefined || /\bprotocol\s*=\s*['"]rbd['"]/.test(xml);
+  }
+
+  #definitionOf(vm: VmId): string | undefined {
+    const record = this.#options.recordOf(vm);
+    return record === null ? undefined : this.#options.definitions.peek(runsWith(record))?.xml;
   }
 
   /** Resolves once libvirt has removed the source of the VM's migration. */
@@ -92,14 +102,17 @@ export class Migrations {
     const follow = async (note: MigrationNote & Pick<InheritedMigration, "result">) => {
       const { vm, destination } = note;
       if (note.result !== "running") return;
+      // The VM may have come back since, and must keep its storage.
+      if (!samePlacement(this.#options.recordOf(vm)?.placement, note.placement)) return this.forget(vm);
       note.result = await hypervisor.inheritMigration(vm, this.#notes.resultFileOf(vm), destination);
       if (note.result === "completed") await storage.leave(vm);
+      if (note.result === "failed") this.#notes.delete(vm);
     };
     await Promise.all([...this.#inherited.values()].map(follow));
     return [...this.#inherited.values()].map(({ destination: _own, ...migration }) => migration);
   }
 
-  /** Call this when nothing is left of the VM here, and its release is on disk. */
+  /** Call this when nothing is left of the VM here and its release is on disk, and before it comes back. */
   forget(vm: VmId): void {
     this.#inherited.delete(vm);
     this.#notes.delete(vm);
@@ -126,14 +139,13 @@ export class Migrations {
         (report === undefined || report.features?.includes("migration-relay") === true)
       )
         throw new QuorateError("MIGRATION_REFUSED", `Node ${to} does not answer.`, "Try again.");
-      const record = this.#options.recordOf(vm);
       const destination = { address: host.address, port: tunnel?.port ?? anyPort() };
       this.#notes.add({ vm, placement, to, target, destination });
       await hypervisor.migrate(vm, {
         ...destination,
         libvirt: tunnel === null ? { port: host.port } : { socket: tunnel.path },
         loopback: relay && encryption?.loopback,
-        definition: record === null ? undefined : this.#options.definitions.peek(runsWith(record))?.xml,
+        definition: this.#definitionOf(vm),
         bandwidthMibPerS: bandwidthMibPerS ?? this.#options.bandwidthMibPerS(),
         copiesBootFiles: report?.features?.includes("boot-file-copies") === true,
         resultFile: this.#notes.resultFileOf(vm),
