@@ -235,6 +235,24 @@ describe("the master, during a live migration", () => {
     expect(receivers(master)).toHaveLength(1);
   });
 
+  it.each([
+    [true, "run"],
+    [false, "destroy"],
+  ])(
+    "after the release, with the target's libvirt silent for a minute: %s, it orders %s",
+    (isSilent, kind) => {
+      const master = withRunningVm();
+      master.input({ kind: "move", vm: "a", to: 3 });
+      const { target } = begin(master);
+      Object.assign(hostOf(master, 2), { copies: [], records: [record({ released: { to: target } })] });
+      if (isSilent) hostOf(master, 3).change = { hypervisorSilent: true };
+      master.advance(ALL, MINUTE_US);
+      hostOf(master, 3).copies = [instance({ state: "incoming-complete", placement: target })];
+      master.advance(ALL);
+      expect(master.orderTo(3)?.kind).toBe(kind);
+    },
+  );
+
   it("lets the VM run on the target if the cancellation came too late", () => {
     const master = withRunningVm();
     master.input({ kind: "move", vm: "a", to: 3 });

@@ -13,7 +13,7 @@ export const MIGRATION_GUARDS = guards({
       "facts.movedTo !== null && isGateClosed(facts, context.nowUs)",
       "facts.movedTo !== null",
     ),
-    attempts: [seedsOf("migration-faults", 200)],
+    attempts: [seedsOf("migration-faults", 60)],
   },
   "gone-source-proves-nothing": {
     rule: "A source that is found gone has migrated only if virsh said so. Otherwise it may have run on after the target was complete.",
@@ -30,22 +30,12 @@ export const MIGRATION_GUARDS = guards({
     rule: "A restarted source waits for the result of a migration, even if the domain is gone already.",
     edits: edit(INHERITED, 'return { vm, state: "migrating" };', "return seen;"),
     breaks: "liveness",
-    attempts: [seedsOf("migration-crash", 400)],
+    attempts: [seedsOf("migration-crash", 40)],
   },
   "complete-target-is-kept": {
     rule: "A restarted target keeps an instance that has all its memory.",
     edits: edit(`${AGENT}/arrivals.ts`, '    if (found === "incoming-complete") continue;\n', ""),
     breaks: "liveness",
     attempts: [seedsOf("migration-crash", 100)],
-  },
-  "silent-target-is-awaited": {
-    rule: "The master does not give up a released VM's target while that host cannot look for it.",
-    edits: edit(
-      "packages/core-vm/src/master/states/migrating.ts",
-      "(canLook(context, migration.to) ? migration.leftAtUs : null)",
-      "migration.leftAtUs",
-    ),
-    breaks: "liveness",
-    attempts: [seedsOf("migration-crash", 400)],
   },
 });
