@@ -112,6 +112,39 @@ describe("the check of a running cluster", () => {
     expect(more).toEqual([]);
   });
 
+  it("notes STP on a bridge that leads out of a host with VMs", () => {
+    const stpBridges = ["vmbr0", "virbr0"].map((name) => ({ name, delayS: 30 }));
+    const unit = { isThere: true, isActive: true, isEnabled: true };
+    const checked = checkedAfter(
+      edited("b", ({ interfaces, units }) => {
+        const [card = expect.unreachable()] = interfaces;
+        const bridge = (name: string, lower: string[]) => ({ ...card, name, kind: "bridge" as const, lower });
+        const others = interfaces.filter(({ name }) => name !== "vmbr0");
+        return {
+          stpBridges,
+          units: { ...units, libvirtd: unit, "quorate-gates": unit },
+          interfaces: [
+            bridge("vmbr0", ["eth0"]),
+            { ...card, name: "eth0", kind: "plain", lower: [], addresses: [] },
+            { ...bridge("virbr0", []), addresses: [] },
+            ...others,
+          ],
+        };
+      }),
+    );
+    const read = readClusterConfig(
+      `${printDocument(checked.cluster.document)}machines {\n}\n`,
+      "cluster.conf",
+    );
+    if (!read.ok) throw new Error("the file is refused");
+    const findings = [checked.cluster.config, read.config].map((config) =>
+      checkCluster({ ...checked, cluster: { ...checked.cluster, config } }).filter(({ remedy }) =>
+        remedy.includes("stp_state"),
+      ),
+    );
+    expect(findings).toMatchObject([[], [{ host: "b", what: mentioning("vmbr0", "30 s"), isFatal: false }]]);
+  });
+
   it("notes on which hosts the console certificate has expired or is missing", () => {
     const checked = checkedAfter((hosts) => {
       edited("a", () => ({ consoleCertificate: ENDED }))(hosts);

@@ -71,6 +71,7 @@ export function stockHost(number: number): HostFacts {
     machines: [],
     drbdModule: null,
     lacksMapper: false,
+    stpBridges: [],
     keys: null,
     clusterMark: null,
     hostKeys: [],

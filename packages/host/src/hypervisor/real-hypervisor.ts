@@ -12,6 +12,7 @@ import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
 import { DomainEvents } from "./domain-events.ts";
 import { domainJobsCommand, type DomainJobs, type DomainProcess, parseDomainJobs } from "./domain-states.ts";
 import { withFullDisks } from "./full-disks.ts";
+import { LINK_DIRECTORY } from "./held-ports.ts";
 import type { HostResources } from "./host-resources.ts";
 import { pingAgent, setClock, signOfBackup } from "./guest-checks.ts";
 import type {
@@ -63,6 +64,8 @@ export interface RealHypervisorOptions {
   readonly timeoutMs?: number;
   /** The directory of this libvirt's domain status files. */
   readonly statusDirectory?: string;
+  /** The directory in which sysfs shows the links of this libvirt's host. */
+  readonly linkDirectory?: string;
 }
 
 const DEFAULT_TIMEOUT_MS = 10_000;
@@ -91,7 +94,10 @@ class RealHypervisor implements Hypervisor {
   readonly #preparation: StartPreparation;
   #status: StatusDirectory | undefined;
 
-  constructor(context: HostContext, { uri, timeoutMs, statusDirectory }: RealHypervisorOptions) {
+  constructor(
+    context: HostContext,
+    { uri, timeoutMs, statusDirectory, linkDirectory }: RealHypervisorOptions,
+  ) {
     this.#statusDirectory = statusDirectory ?? STATUS_DIRECTORY;
     this.#context = context;
     this.#uri = uri;
@@ -105,7 +111,11 @@ class RealHypervisor implements Hypervisor {
       this.resources,
       this.#statusDirectory,
     );
-    this.#announcements = new MacAnnouncements(this.#libvirt.options(), this.#libvirt.fullSession);
+    this.#announcements = new MacAnnouncements(
+      this.#libvirt.options(),
+      this.#libvirt.fullSession,
+      linkDirectory ?? LINK_DIRECTORY,
+    );
   }
 
   /**
@@ -385,6 +395,7 @@ class RealHypervisor implements Hypervisor {
 
   async close(): Promise<void> {
     this.#events.close();
+    this.#announcements.close();
     this.#status?.close();
     await this.#libvirt.close();
   }

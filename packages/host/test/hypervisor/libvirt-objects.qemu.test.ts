@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { undefineCommand } from "@quorate/contracts";
 import { until } from "@quorate/testing";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import {
   createRealHypervisor,
   followDisks,
@@ -247,6 +247,27 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
     // The first belongs to the model, and libvirt lists the second beside it.
     expect(ofHost).toEqual(expect.arrayContaining(["avx2", "la57"]));
     expect(ofGuest).toEqual(ofHost?.filter((flag) => flag !== "avx2"));
+  });
+
+  it("announce a VM again when STP lets its port forward", async () => {
+    await shell(
+      1,
+      "mount -t sysfs sysfs /sys; ip link add stp0 up type bridge stp_state 1 forward_delay 300",
+    );
+    const linkDirectory = `/proc/${host(1).pid}/root/sys/class/net`;
+    const hypervisor = createRealHypervisor(host(1).context, { uri: "qemu:///system", linkDirectory });
+    onTestFinished(async () => {
+      await hypervisor.close();
+      await shell(1, "virsh destroy a; umount /sys; ip link delete stp0");
+    });
+    // Without a boot ROM, the guest sends nothing itself.
+    const xml = definitionOf("a", 1).replace("'vmbr0'/>", "'stp0'/><rom enabled='no'/>");
+    await hypervisor.start("a", prepareDefinition(xml, { number: 1 }));
+    // The delay begins anew, however long the start has taken.
+    await shell(1, `ip link set ${tapName(1, 0)} nomaster; ip link set ${tapName(1, 0)} master stp0`);
+    await hypervisor.announce("a");
+    const isLearnt = async () => /^52:54:00/m.test(await shell(1, "bridge fdb show br stp0"));
+    await until("the bridge has learnt the guest's address", isLearnt);
   });
 
   it("list the Hyper-V features of the host", async () => {

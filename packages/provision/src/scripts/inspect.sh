@@ -31,6 +31,11 @@ part interface-kinds
 for kind in bridge openvswitch macvtap tun dummy vxlan geneve gretap; do
   ip -brief link show type "$kind" | sed "s/[@ ].*/=$kind/"
 done
+part stp-delays
+for bridge in /sys/class/net/*/bridge; do
+  name=${bridge%/bridge}
+  ! grep -qsx 1 "$bridge/stp_state" || echo "${name##*/}=$(cat "$bridge/forward_delay")"
+done
 part sockets; ss -Hltnup
 part units
 # shellcheck disable=SC2086 # The list is split into one argument for each unit.

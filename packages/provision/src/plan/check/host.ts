@@ -1,7 +1,8 @@
 /** The checks that concern a single host of a running cluster. */
-import { type ErrorCode, installCommand, type NodeConfig } from "@quorate/contracts";
+import { type ErrorCode, installCommand, type NodeConfig, quotedForShell } from "@quorate/contracts";
 import type { HostFacts } from "../inspect/facts.ts";
 import type { RunningCluster } from "../members.ts";
+import { uplinksOf } from "../rings/uplinks.ts";
 import { hasLibvirt } from "../vm-management.ts";
 
 export interface InspectedHost {
@@ -75,7 +76,22 @@ export function findHost(
     const what = `has ${Math.floor(availableKb / 1024)} MB free in ${directory}: without free space it cannot vote`;
     fault("DISK_FULL", host, what, `Free some space: df -h ${directory}`);
   }
+  if (cluster.config.machines !== undefined && hasLibvirt(facts)) findSpanningTree(member, note);
   if (member.node.prio > 0) findEligibility(cluster, member, fault, note);
+}
+
+/** libvirt runs STP on its private bridges too, but with the shortest delay, and no guest migrates on one with its connections. */
+function findSpanningTree({ host, facts }: InspectedHost, note: AddFinding): void {
+  for (const { name, delayS } of facts.stpBridges) {
+    if (uplinksOf(facts, name).length === 0) continue;
+    note(
+      "INTERFACE_MISSING",
+      host,
+      `runs STP on ${name}, so a VM has no network there for ${delayS} s after its start or live migration begins`,
+      "Unless that bridge can form a loop, switch STP off in the host's network configuration (NetworkManager: bridge.stp no; ifupdown: bridge_stp off). " +
+        `Until the next boot: ip link set ${quotedForShell(name)} type bridge stp_state 0`,
+    );
+  }
 }
 
 /** Checks what a host needs in order to be master. */

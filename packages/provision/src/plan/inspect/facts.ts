@@ -118,6 +118,8 @@ export interface HostFacts {
   drbdModule: string | null;
   /** The host has replicated disks, but not dmsetup or the module dm-delay. */
   lacksMapper: boolean;
+  /** The bridges on which the kernel runs STP, with the time for which it holds a new port back. */
+  stpBridges: { name: string; delayS: number }[];
   /** A digest that identifies the set of keys without revealing them. */
   keys: string | null;
   /** A digest that identifies the cluster. It is the same on all its hosts, and survives key rotation. */

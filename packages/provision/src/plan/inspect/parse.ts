@@ -102,6 +102,10 @@ export function readInspection(output: string, mark: string, nowMs: number): Hos
     machines: nonEmptyLines(part("machines")),
     drbdModule: part("drbd-module") || null,
     lacksMapper: part("drbd-mapper") === "missing",
+    // A new port listens for one forward delay and learns for another. sysfs gives that in hundredths of a second.
+    stpBridges: Object.entries(keyValues(part("stp-delays"))).flatMap(([name, delay]) =>
+      name === "" ? [] : { name, delayS: (2 * Number(delay)) / 100 },
+    ),
     keys: part("keys") || null,
     clusterMark: part("cluster-mark") || null,
     certificates: part("certificates"),
