@@ -13,6 +13,11 @@ import { vmNumber, vmUser } from "../definition/vm-number.ts";
  */
 const COPIES_DIRECTORY = "/var/lib/libvirt/qemu/quorate-boot";
 const COPY_TIMEOUT_MS = 60_000;
+/**
+ * `install` replaces the file, which discards the owner that libvirt recorded on an earlier copy. Ubuntu's, from uutils,
+ * refuses an owner without an account.
+ */
+const COPY_SCRIPT = 'install -D --mode=0400 -- "$1" "$2"; chown -- "$3" "$2"';
 
 function directoryOf(name: string): string {
   return join(COPIES_DIRECTORY, basename(name));
@@ -40,9 +45,12 @@ export async function copyBootFiles(context: HostContext, name: string, xml: str
   for (const [role, element] of files) {
     const [original, copy] = [element.textContent?.trim() ?? "", join(directoryOf(name), role)];
     if (!original.startsWith("/")) continue;
-    // `install` replaces the file, which discards the owner that libvirt recorded on an earlier copy.
-    const install = ["install", "-D", "--mode=0400", `--owner=${user}`, "--", original, copy];
-    const { exitCode } = await runTool(context, install, { timeoutMs: COPY_TIMEOUT_MS, isLowPriority: true });
+    const install = ["sh", "-ec", COPY_SCRIPT, "install", original, copy, user];
+    const { exitCode } = await runTool(context, install, {
+      timeoutMs: COPY_TIMEOUT_MS,
+      ownGroup: true,
+      isLowPriority: true,
+    });
     if (exitCode === 0) element.textContent = copy;
   }
   return new XMLSerializer().serializeToString(domain);

@@ -6,12 +6,14 @@ runs=$1 step=$2 id=$3
 shift 3
 run=$runs/$id resource=quorate-$id
 umask 077
+# Ubuntu's dd, from uutils, fails direct reads and caches direct writes. Ubuntu installs GNU's under this name.
+dd=$(command -v gnudd || echo dd)
 
 fail() { echo "$1" >&2; exit 1; }
 status() { drbdsetup events2 --now --statistics "$resource"; }
 
 # Usage: read_span VOLUME OFFSET BYTES. DRBD writes past the page cache, so a cached read could be out of date.
-read_span() { dd if="$run/$1.data" bs=1M iflag=direct,skip_bytes,count_bytes skip="$2" count="$3" status=none; }
+read_span() { "$dd" if="$run/$1.data" bs=1M iflag=direct,skip_bytes,count_bytes skip="$2" count="$3" status=none; }
 
 case $step in
   # Prints the size in KiB of each volume's DRBD device. The copies need not be equal beyond that.
@@ -52,7 +54,7 @@ case $step in
       sync "$2/$name" "$2" "$2/.."
       head --bytes $((4 * ((bytes + 2) / 3))) | base64 --decode >"$run/repair"
       [ "$(stat -c %s "$run/repair")" = "$bytes" ] || fail "the data is incomplete"
-      dd if="$run/repair" of="$run/$volume.data" bs=1M oflag=direct,seek_bytes seek="$offset" conv=nocreat,notrunc,fsync status=none
+      "$dd" if="$run/repair" of="$run/$volume.data" bs=1M oflag=direct,seek_bytes seek="$offset" conv=nocreat,notrunc,fsync status=none
     done
     rm -f "$run/repair"
     ;;

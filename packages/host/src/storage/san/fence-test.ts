@@ -11,6 +11,8 @@ import type { Volumes } from "./volumes.ts";
 const TEST_VIEW = { term: 0, number: 0 };
 /** No VM has this number. */
 const TEST_USER = { vm: "the test", number: -1 };
+/** Ubuntu's dd, from uutils, fails direct reads and caches direct writes. Ubuntu installs GNU's under this name. */
+const DD = '"$(command -v gnudd || echo dd)"';
 const IO_TIMEOUT_MS = 30_000;
 
 export async function runTestStep(
@@ -116,11 +118,11 @@ function writeCommand(from: string, device: string): string[] {
     "conv=nocreat,notrunc",
     "status=none",
   ];
-  return ["dd", `if=${from}`, `of=${device}`, ...options];
+  return ["sh", "-c", `exec ${DD} "$@"`, "dd", `if=${from}`, `of=${device}`, ...options];
 }
 
 async function digestOf(host: HostContext, device: string): Promise<string> {
-  const script = 'dd if="$1" bs=1M count=1 iflag=direct status=none | sha256sum';
+  const script = `${DD} if="$1" bs=1M count=1 iflag=direct status=none | sha256sum`;
   const output = await runOnSanOrThrow(
     host,
     ["bash", "-o", "pipefail", "-c", script, "bash", device],
