@@ -37,7 +37,8 @@ export const migrations: readonly Generator[] = [
     "The failover-actuator of the source, the target or both crashes during a live migration. The guest is not restarted.",
     (round, { source, target, during }) => {
       for (const node of round.random.pick([[source], [target], [source, target]])) {
-        const tokens = round.random.pick([0.05, round.between(0.05, 3.5)]);
+        // Traps can strike one after the other, also those of earlier rounds, and all must be over within the round.
+        const tokens = round.random.pick([0.05, round.between(0.05, 1.5)]);
         // The steps of the handover follow each other within milliseconds, so a random time would miss them.
         const effect = round.random.pick(node === source ? SOURCE_STEPS : TARGET_STEPS);
         const point = { effect, side: round.random.pick(["before", "after"] as const), skip: 0 };
