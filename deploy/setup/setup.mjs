@@ -91,7 +91,6 @@ export async function setup({
     await ensureToolchain(root, { needsOwnNode: emulated });
     if (alerts) await ensurePromtool(root);
     if (vms) await ensureGuestKernel(root);
-    if (emulated) await ensureUserModeLinux(root);
     // These run concurrently, because each spends time waiting for a mirror or a disk.
     const ends = await Promise.allSettled([
       ensureWorkspace({ hosts, variants }),
@@ -135,6 +134,7 @@ async function ensureSystems({ trixie, variants, emulated }) {
   const needsTrixie = trixie || (emulated && emulatedSuite === "trixie");
   await ensureDebianTrees(root, needsTrixie ? ["bookworm", "trixie"] : ["bookworm"]);
   if (variants) await ensureVariants(root);
+  if (emulated) await ensureUserModeLinux(root);
   if (emulated) await ensureHostImage(root);
   if (emulated && variants) await ensureHostImage(root, "el");
 }

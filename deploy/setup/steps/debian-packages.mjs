@@ -168,6 +168,7 @@ export const emulatedHostPackages = [
   { name: "e2fsprogs", why: "makes the hosts' root file system" },
   { name: "gcc", why: "compiles the library that lets User-Mode Linux boot on CPUs with AMX" },
   { name: "libc6-dev", why: "the headers for that library" },
+  { name: "xfsprogs", why: "makes a data disk with XFS for User-Mode Linux" },
 ];
 
 /** What the image of those hosts has in addition to the Debian 12 tree. One image serves hosts and storage servers. */

@@ -8,13 +8,14 @@ import { SetupStop } from "./report.mjs";
  * Empties `directory`, downloads the package and extracts its files into `directory`/unpacked.
  * @param {string} name
  * @param {string} directory
+ * @param {readonly string[]} aptOptions
  */
-export async function unpackPackage(name, directory) {
+export async function unpackPackage(name, directory, aptOptions = []) {
   rmSync(directory, { recursive: true, force: true });
   mkdirSync(directory, { recursive: true });
   // The download runs as the current user, because apt's sandbox user cannot write here. apt verifies the file against
   // the signed lists.
-  await orStop("apt-get", ["-o", "APT::Sandbox::User=root", "download", name], directory);
+  await orStop("apt-get", ["-o", "APT::Sandbox::User=root", ...aptOptions, "download", name], directory);
   const [file = ""] = readdirSync(directory).filter((entry) => entry.endsWith(".deb"));
   await orStop("dpkg-deb", ["--extract", file, "unpacked"], directory);
   rmSync(join(directory, file));

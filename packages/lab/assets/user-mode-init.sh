@@ -1,6 +1,6 @@
 #!/bin/sh
 # The first process of a host under User-Mode Linux (src/user-mode/user-mode-host.ts). Its root file system is read-only.
-# Usage: user-mode-init.sh NAME ADDRESS DATA_SECTOR_BYTES SYSTEM_DIRECT_IO
+# Usage: user-mode-init.sh NAME ADDRESS DATA_SECTOR_BYTES SYSTEM_DIRECT_IO DATA_FILE_SYSTEM SUITE
 set -eu
 # A test may put a tool into /run/bin that fails.
 export PATH=/run/bin:/usr/sbin:/usr/bin
@@ -8,8 +8,10 @@ mount -t proc proc /proc
 mount -t sysfs sys /sys
 mount -t tmpfs run /run
 mount -t tmpfs tmp /tmp
-mount --bind /root/quorate/.toolchain/user-mode-linux/modules /lib/modules
+mount --bind "/root/quorate/.toolchain/user-mode-linux-$6/modules" /lib/modules
 echo "$1" >/proc/sys/kernel/hostname
+# User-Mode Linux 6.12 corrupts its memory when a process that has mapped an io_uring forks, as Node does.
+[ ! -e /proc/sys/kernel/io_uring_disabled ] || echo 2 >/proc/sys/kernel/io_uring_disabled
 ip -batch - <<END
 link set lo up
 address add $2/24 dev vec0
@@ -25,7 +27,12 @@ modprobe -a loop hmac
 losetup --direct-io="$4" /dev/loop0 /dev/ubdb
 losetup --sector-size "$3" /dev/loop1 /dev/ubdc
 mount -t ext4 -o noatime,noinit_itable,commit=3600 /dev/loop0 /var/lib
-mount -t ext4 -o noatime,noinit_itable,commit=3600 /dev/loop1 /srv
+if [ "$5" = xfs ]; then
+  echo 360000 >/proc/sys/fs/xfs/xfssyncd_centisecs
+  mount -t xfs -o noatime /dev/loop1 /srv
+else
+  mount -t ext4 -o noatime,noinit_itable,commit=3600 /dev/loop1 /srv
+fi
 # drbdadm notes there which file a resource came from.
 [ -d /var/lib/drbd ] || mkdir /var/lib/drbd
 mkdir /run/lock /run/bin

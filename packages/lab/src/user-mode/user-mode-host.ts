@@ -16,6 +16,7 @@ import { invariant, QuorateError } from "@quorate/contracts";
 import { command, type CommandOptions, type CommandResult, DIE_WITH_PARENT } from "../command.ts";
 import type { DebianBedResources } from "../debian/debian-host.ts";
 import { holdSwitchAndDisks } from "../debian/debian-hosts.ts";
+import { SUITE } from "../emulated/emulated-host.ts";
 import { requireRoot } from "../lab.ts";
 import { ASSETS } from "../paths.ts";
 import { signalProcess } from "../processes.ts";
@@ -27,12 +28,18 @@ const LIMIT_MS = 300_000;
 const BOOT_LIMIT_MS = 180_000;
 const CONSOLE_TAIL_CHARS = 100_000;
 const CHECKOUT = "/root/quorate";
+const LIBRARIES = "/usr/lib/x86_64-linux-gnu";
 /** The kernel never reads its console again once that has had 4 KiB waiting. */
 const CONSOLE_WINDOW_CHARS = 3000;
 const BRIDGE = "br0";
+/** The data disk has a file system, and then room for a volume. */
+export const [DATA_GIB, SPARE_GIB] = [1100, 1];
+const MKFS_EXT4 = "mkfs.ext4 -q -b 4096 -N 1024 -J size=16 -O sparse_super2,^resize_inode".split(" ");
 
 export interface UserModePlan {
   readonly dataSectorBytes: 512 | 4096;
+  /** XFS needs sectors of 512 bytes here. */
+  readonly dataFileSystem: "ext4" | "xfs";
 }
 
 interface Job {
@@ -69,20 +76,14 @@ export class UserModeHost extends ShellHost {
   }
 
   async createHardware(): Promise<void> {
-    for (const [disk, size] of Object.entries({ system: "1G", data: "1100G" })) {
-      const options = [
-        "-q",
-        "-b",
-        "4096",
-        "-N",
-        "1024",
-        "-J",
-        "size=16",
-        "-O",
-        "sparse_super2,^resize_inode",
-      ];
-      await command(this.#inBed(["mkfs.ext4", ...options, this.#file(disk), size]));
-    }
+    const [system, data] = [this.#file("system"), this.#file("data")];
+    await command(this.#inBed([...MKFS_EXT4, system, "1G"]));
+    await command(this.#inBed(["truncate", `--size=${DATA_GIB + SPARE_GIB}G`, data]));
+    const mkfs = {
+      ext4: [...MKFS_EXT4, data, `${DATA_GIB}G`],
+      xfs: ["mkfs.xfs", "-q", "-s", "size=512", "-l", "size=64m", "-d", `size=${DATA_GIB}g`, data],
+    };
+    await command(this.#inBed(mkfs[this.#plan.dataFileSystem]));
     const source = join(ASSETS, "user-mode-xstate.c");
     const flags = ["-shared", "-fPIC", "-O2", "-Wall", "-Werror", "-Wl,-z,now"];
     await command(this.#inBed(["gcc", ...flags, "-o", this.#file("xstate.so"), source]));
@@ -212,7 +213,11 @@ export class UserModeHost extends ShellHost {
         "Run as root: npm run setup -- --emulated",
       );
     };
-    const settings = [this.name, this.address, this.#plan.dataSectorBytes, keepsSystemWrites ? "on" : "off"];
+    const { dataSectorBytes, dataFileSystem } = this.#plan;
+    const systemDirectIo = keepsSystemWrites ? "on" : "off";
+    const settings = [this.name, this.address, dataSectorBytes, systemDirectIo, dataFileSystem, SUITE];
+    // Debian 13's kernel needs that release's C library.
+    const withLibraries = ["--mount", "sh", "-c", `mount --bind "$0${LIBRARIES}" ${LIBRARIES} && exec "$@"`];
     const init = `${CHECKOUT}/packages/lab/assets/user-mode-init.sh ${settings.join(" ")}`;
     return [
       // The kernel consists of many processes that take turns, which is twice as fast on one CPU.
@@ -224,13 +229,14 @@ export class UserModeHost extends ShellHost {
         "unshare",
         "--pid",
         "--kill-child",
+        ...(SUITE === "bookworm" ? [] : [...withLibraries, tool(`debian-${SUITE}`)]),
         "env",
         "TMPDIR=/dev/shm",
         `LD_PRELOAD=${this.#file("xstate.so")}`,
-        tool("user-mode-linux/linux"),
+        tool(`user-mode-linux-${SUITE}/linux`),
       ],
       ...["mem=768M", `uml_dir=${this.#resources.directory}`, `umid=${this.name}`, `hostfs=${this.#root}`],
-      ...[`ubdarc=${tool("host-image-bookworm/root.img")}`, "root=/dev/ubda", "rootfstype=ext4", "ro"],
+      ...[`ubdarc=${tool(`host-image-${SUITE}/root.img`)}`, "root=/dev/ubda", "rootfstype=ext4", "ro"],
       ...["rootflags=noload", `ubdbc=${this.#file("system")}`, `ubdcc=${this.#file("data")}`],
       `vec0:transport=tap,ifname=${this.name},mac=02:00:00:00:00:0${this.id},depth=128,gro=1`,
       ...["con=null", "ssl=null", "con0=null,fd:1", "con1=fd:3,fd:4", "raid=noautodetect"],

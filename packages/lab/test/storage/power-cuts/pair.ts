@@ -4,7 +4,11 @@
  */
 import type { Writable } from "node:stream";
 import type { DiskCopy } from "@quorate/contracts";
-import { startUserModeHosts, type UserModeBed } from "../../../src/user-mode/user-mode-host.ts";
+import {
+  startUserModeHosts,
+  type UserModeBed,
+  type UserModePlan,
+} from "../../../src/user-mode/user-mode-host.ts";
 import { ROOT } from "../../stand-in-plan.ts";
 import { bundleCore, Cores, type Member, type Version } from "./cores.ts";
 
@@ -25,6 +29,8 @@ export interface PairPlan {
   readonly isEmpty?: true;
   /** Of the second host's data disk. On the default of 4 KiB, a copy's writes are not synchronous. */
   readonly sectorBytes?: 512 | 4096;
+  /** Of both data disks. */
+  readonly fileSystem?: UserModePlan["dataFileSystem"];
   readonly versions?: readonly Version[];
 }
 
@@ -63,8 +69,11 @@ export class PowerCutPair {
   /** Resolves when the hosts run, and the first has the VM's files. `launch` begins the replication. */
   static async boot(plan: PairPlan): Promise<PowerCutPair> {
     await bundleCore();
-    const { sectorBytes = 4096 } = plan;
-    const bed = await startUserModeHosts(ROOT, [{ dataSectorBytes: 512 }, { dataSectorBytes: sectorBytes }]);
+    const { sectorBytes = 4096, fileSystem: dataFileSystem = "ext4" } = plan;
+    const bed = await startUserModeHosts(ROOT, [
+      { dataSectorBytes: 512, dataFileSystem },
+      { dataSectorBytes: sectorBytes, dataFileSystem },
+    ]);
     const pair = new PowerCutPair(bed, plan);
     const path = (volume: number) => `/srv/1-${volume}.raw`;
     const files = pair.#sizes.map((bytes, volume) => `truncate -s ${bytes} ${path(volume)}`);
