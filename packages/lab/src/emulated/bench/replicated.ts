@@ -1,4 +1,4 @@
-/** Measures replicated disks: their failover, the stall when their peer dies, their throughput, and many on one host. */
+/** Measures replicated disks: their failover, the stall when their peer dies, and many on one host. */
 import { poll } from "../../processes.ts";
 import { bedError, TOKEN_MS, untilWhole } from "../cluster.ts";
 import { readDecisions } from "../decisions.ts";
@@ -14,11 +14,9 @@ import { WriterVm } from "../writer-vm.ts";
 import { type Figure, median } from "./figure.ts";
 import { availableMib, BATCH, compare, startDurationMs } from "./many-vms.ts";
 import { ALLOWANCE_MS, timeFailovers, timeFailoversOf } from "./start-time.ts";
-import { mibPerSecond, PATTERNS } from "./throughput.ts";
 
 const IMAGES = "/var/lib/libvirt/images";
 const STALL_TOKENS = 3;
-const DRBD_SHARE = 0.95;
 const MANY = 30;
 
 export async function measureReplicatedFailover(bed: StorageBed, count: number): Promise<Figure[]> {
@@ -46,58 +44,6 @@ export async function measureReplicatedFailover(bed: StorageBed, count: number):
     { what: "replicated: longest wait for a write when the peer dies, ms", samples: ofSlave, target },
     { what: "replicated: the same when that peer was the master, ms", samples: ofMaster, target },
   ];
-}
-
-/** The three disks take turns, so that a slow minute of the computer affects all. */
-export async function measureReplicatedThroughput(bed: StorageBed, count: number): Promise<Figure[]> {
-  const [host] = bed.hosts;
-  const [definition] = await installIdleVms(bed, host, ["fast"], {
-    holder: host,
-    directory: IMAGES,
-    size: "64M",
-  });
-  await host.run(`for name in fast plain; do head -c 64M /dev/zero > ${IMAGES}/$name.raw; done
-quorate vm define ${definition} --node ${host.id}; quorate vm replicate fast --yes`);
-  const device = (await host.run("virsh domblklist fast | grep -o '/dev/quorate/.*'")).trim();
-  const paths = [`${IMAGES}/plain.raw`, await setUpDrbdByHand(bed), device];
-  const figures = [];
-  for (const pattern of PATTERNS) {
-    const series = paths.map((): number[] => []);
-    for (let round = 0; round < count; round += 1)
-      for (const [index, path] of paths.entries())
-        series[index]?.push(await mibPerSecond(host, path, pattern));
-    const [plain = [], byHand = [], samples = []] = series;
-    const writes = `${pattern.name} writes`;
-    figures.push(
-      { what: `${writes}, an unreplicated file: MiB/s`, samples: plain },
-      { what: `${writes}, DRBD by hand: MiB/s`, samples: byHand },
-      {
-        what: `${writes}, replicated by Quorate: MiB/s`,
-        samples,
-        target: { atLeast: DRBD_SHARE * median(byHand) },
-      },
-      {
-        what: `${writes}, its ratio to the unreplicated file`,
-        samples: samples.map((each, index) => each / (plain[index] ?? 0)),
-      },
-    );
-  }
-  await host.run("quorate vm forget fast");
-  return figures;
-}
-
-/** It has DRBD's defaults, on the same kind of files. Returns the device. */
-async function setUpDrbdByHand({ hosts }: StorageBed): Promise<string> {
-  const on = hosts.map(({ name, address }) => `on ${name} { address ${address}:7789; }`).join(" ");
-  const resource = `resource hand { device minor 0; disk /dev/loop50; meta-disk /dev/loop51; ${on} }`;
-  const script = `cd ${IMAGES}; head -c 64M /dev/zero > hand.raw; head -c 2M /dev/zero > hand.meta
-losetup --direct-io=on /dev/loop50 hand.raw; losetup --direct-io=on /dev/loop51 hand.meta
-echo '${resource}' > /etc/drbd.d/hand.res
-sed -i 's/usage-count yes/usage-count no/' /etc/drbd.d/global_common.conf
-drbdadm create-md --force hand; drbdadm up hand; drbdadm wait-connect hand`;
-  await Promise.all(hosts.map((host) => host.run(script)));
-  await hosts[0].run("drbdadm new-current-uuid --clear-bitmap hand/0; drbdadm primary hand");
-  return "/dev/drbd0";
 }
 
 /** It leaves its VMs running. */

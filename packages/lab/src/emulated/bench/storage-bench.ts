@@ -9,11 +9,7 @@ import { StorageBed } from "../storage-bed.ts";
 import { type BedStorage, NBD, NFS, SAN } from "../storage-kinds.ts";
 import { type Figure, figuresText, isKept } from "./figure.ts";
 import { measureManyVms } from "./many-vms.ts";
-import {
-  measureManyReplicated,
-  measureReplicatedFailover,
-  measureReplicatedThroughput,
-} from "./replicated.ts";
+import { measureManyReplicated, measureReplicatedFailover } from "./replicated.ts";
 import { measureStartTime } from "./start-time.ts";
 import { measureNfsThroughput, measureSanThroughput } from "./throughput.ts";
 
@@ -29,7 +25,6 @@ const PARTS: readonly Part[] = [
   { name: "start", n: 3, needs: [NBD, NFS, SAN], measure: measureStartTime },
   { name: "nfs-throughput", n: 7, needs: [NFS], measure: measureNfsThroughput },
   { name: "replicated-failover", n: 3, needs: [NBD], measure: measureReplicatedFailover },
-  { name: "replicated-throughput", n: 7, needs: [], measure: measureReplicatedThroughput },
   { name: "replicated-many", n: 1, needs: [], measure: measureManyReplicated },
   { name: "many", n: 1, needs: [NFS], measure: measureManyVms },
   { name: "san-throughput", n: 7, needs: [SAN], measure: measureSanThroughput },

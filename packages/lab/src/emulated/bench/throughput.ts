@@ -5,7 +5,7 @@ import type { StorageBed } from "../storage-bed.ts";
 import { type Figure, median } from "./figure.ts";
 import { installIdleVms } from "../idle-vms.ts";
 
-export const PATTERNS = [
+const PATTERNS = [
   { name: "1 MiB", kib: 1024, count: 192 },
   { name: "4 KiB", kib: 4, count: 1000 },
 ];
@@ -70,11 +70,7 @@ sg_persist --out --clear --param-rk=1 $path`);
   });
 }
 
-export async function mibPerSecond(
-  host: EmulatedHost,
-  path: string,
-  { kib, count }: Pattern,
-): Promise<number> {
+async function mibPerSecond(host: EmulatedHost, path: string, { kib, count }: Pattern): Promise<number> {
   const printed = await host.run(
     `qemu-img bench -w -f raw -t none -i native -d 8 -s ${kib}k -c ${count} ${path}`,
   );

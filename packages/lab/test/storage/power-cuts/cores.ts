@@ -13,7 +13,7 @@ const TOKEN_MS = 3000;
 const WAIT_MS = 300_000;
 
 /** The file of a release is replication-guest.ts, bundled with that commit's packages. */
-export type Version = "checkout" | "5d979295";
+export type Version = "checkout" | "5d979295" | "7fccb395";
 
 export interface Member {
   readonly host: UserModeHost;
