@@ -133,7 +133,7 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
 function canLook(context: RelocatorContext, node: NodeId): boolean {
   const { config, reportedAtUs } = context.state;
   const report = reportOf(context, node);
-  const isRecent = context.nowUs - (reportedAtUs[node] ?? 0) < config.tokenUs;
+  const isRecent = waitsUntil(context, (reportedAtUs[node] ?? 0) + config.tokenUs);
   return report !== null && isRecent && report.hypervisorSilent !== true;
 }
 
