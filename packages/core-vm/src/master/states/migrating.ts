@@ -93,12 +93,17 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
     const lost =
       isFenced(context, migration.to) || (holdsNone(context, migration.to, vm) && instance === null);
     // The target's report may still be on its way. If the target is still waiting after two inspections, what arrived
-    // has died. A target that cannot look may have the only instance, and no other could be started before its answer.
-    const leftAtUs = (canLook(context, migration.to) ? migration.leftAtUs : null) ?? context.nowUs;
+    // has died.
+    const leftAtUs = migration.leftAtUs ?? context.nowUs;
     updateMigration(entry, { leftAtUs });
     const { tokenUs } = context.state.config;
     const limitUs = 2 * (isSameInstance(instance, migration.target) ? inspectEveryUs(tokenUs) : tokenUs);
     if (!lost && waitsUntil(context, leftAtUs + limitUs)) return;
+    // A target that cannot look may have the only instance, and no other could be started before its answer.
+    if (!lost && !canLook(context, migration.to)) {
+      updateMigration(entry, { leftAtUs: context.nowUs });
+      return wakeAt(context, context.nowUs + limitUs);
+    }
     return abortMove(context, entry, "the VM disappeared on the target host");
   }
   // A migrating guest cannot be asked to shut down, but its source can be ordered to keep it.
@@ -133,7 +138,7 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
 function canLook(context: RelocatorContext, node: NodeId): boolean {
   const { config, reportedAtUs } = context.state;
   const report = reportOf(context, node);
-  const isRecent = waitsUntil(context, (reportedAtUs[node] ?? 0) + config.tokenUs);
+  const isRecent = context.nowUs - (reportedAtUs[node] ?? 0) < config.tokenUs;
   return report !== null && isRecent && report.hypervisorSilent !== true;
 }
 
