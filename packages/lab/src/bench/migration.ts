@@ -17,7 +17,6 @@ const TOUCHED =
 export function takeMove(memoryMib: number) {
   return async (bench: VmBench, round: number): Promise<Sample> => {
     const master = await bench.master();
-    const [from = 0, to = 0, watcher = 0] = [0, 1, 2].map((each) => bench.ids[(round + each) % 3]);
     const addressOf = async (host: number) => (await bench.shell(host, "hostname -I")).split(" ")[0] ?? "";
     const define = (guest: Guest, server: string) => {
       const xml = domainXml(guest)
@@ -26,6 +25,15 @@ export function takeMove(memoryMib: number) {
       writeFileSync(join(guestImageDirectory(bench.lab.record()), `${guest.name}.xml`), xml);
       return `${DIRECTORY}/${guest.name}.xml`;
     };
+
+    if (((await readVms(bench.lab, master)) ?? []).length === 0)
+      await bench.shell(master, `quorate vm define --stopped ${define(MANAGED, STORAGE_ADDRESS)}`);
+    await bench.shell(master, `quorate vm start ${MANAGED.name} --wait`);
+    const from = (await readVms(bench.lab, master))?.[0]?.node ?? 0;
+    const others = bench.othersOf(from);
+    const [to = 0, watcher = 0] = round % 2 === 0 ? others : others.toReversed();
+    const gapMs = await silenceDuring(bench, watcher, MANAGED, () => bench.move(master, MANAGED.name, to));
+    await bench.shell(master, `quorate vm stop ${MANAGED.name} --wait`);
 
     // The gates keep unmanaged domains from the cluster's storage.
     const nbd = `qemu-nbd --fork --pid-file /tmp/twin.pid --persistent --shared=0 -f raw -x ${TWIN.name} -p ${TWIN.diskPort}`;
@@ -36,14 +44,6 @@ export function takeMove(memoryMib: number) {
     await bench.shell(to, `virsh -q destroy ${TWIN.name}`);
     await bench.shell(watcher, 'kill "$(cat /tmp/twin.pid)" && rm /tmp/twin.raw');
 
-    if (((await readVms(bench.lab, master)) ?? []).length === 0)
-      await bench.shell(master, `quorate vm define --stopped ${define(MANAGED, STORAGE_ADDRESS)}`);
-    await bench.shell(
-      master,
-      `quorate vm policy ${MANAGED.name} --prefer ${from} && quorate vm start ${MANAGED.name} --wait`,
-    );
-    const gapMs = await silenceDuring(bench, watcher, MANAGED, () => bench.move(master, MANAGED.name, to));
-    await bench.shell(master, `quorate vm stop ${MANAGED.name} --wait`);
     const values = { gap_ms: gapMs, bare_ms: bareMs, percent_of_bare: (100 * gapMs) / bareMs };
     return bench.sample(`from node-${from} to node-${to}`, values);
   };
