@@ -200,8 +200,13 @@ export interface Hypervisor {
   warmUp(): Promise<void>;
   /**
    * Starts an instance from the XML of `prepareDefinition`. It neither uses nor makes a persistent definition.
+   * `memoryMib` lengthens the timeout.
    */
-  start(name: string, xml: string, options?: { readonly paused?: boolean }): Promise<void>;
+  start(
+    name: string,
+    xml: string,
+    options?: { readonly paused?: boolean; readonly memoryMib?: number },
+  ): Promise<void>;
   /** Prepares this host for an incoming live migration. */
   receive(): Promise<void>;
   /**

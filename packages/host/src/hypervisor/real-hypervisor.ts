@@ -32,8 +32,6 @@ import type {
 import { uuidOf } from "./domain-xml.ts";
 import { statusStampOf, STATUS_DIRECTORY, StatusDirectory } from "./status-files.ts";
 import { openVswitchBypass } from "../definition/open-vswitch.ts";
-import { parseDomain } from "../definition/parse-domain.ts";
-import { readMemory } from "../definition/read-definition.ts";
 import { SHUTDOWN_REQUEST_TIMEOUT_MS, shutsDownWithin } from "./guest-shutdown.ts";
 import { hostLinks } from "../tools/host-links.ts";
 import { hasDetachedTap, replugTaps } from "./replug.ts";
@@ -220,9 +218,9 @@ class RealHypervisor implements Hypervisor {
     return copyBootFiles(this.#context, name, xml);
   }
 
-  async start(name: string, xml: string, { paused = false } = {}): Promise<void> {
+  async start(name: string, xml: string, { paused = false, memoryMib = 0 } = {}): Promise<void> {
     await this.#preparation.prepare();
-    const timeoutMs = startLimitMs(readMemory(parseDomain(xml, name), name));
+    const timeoutMs = startLimitMs(memoryMib);
     await withFile(xml, (path) =>
       this.#libvirt.virsh(["create", path, ...(paused ? ["--paused"] : [])], timeoutMs),
     );

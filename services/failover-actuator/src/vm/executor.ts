@@ -366,7 +366,11 @@ async function start(
   const starter = await deps.toolStarts().start(step.record, parsed, own, async () => {
     await deps.domains().prepareBoot(step.vm, parsed.uuid);
     if (paused) deps.pauses.add(step.vm);
-    await deps.guard().whileStarting(step.vm, () => deps.hypervisor.start(step.vm, own, { paused }));
+    await deps
+      .guard()
+      .whileStarting(step.vm, () =>
+        deps.hypervisor.start(step.vm, own, { paused, memoryMib: parsed.memoryMib }),
+      );
   });
   if (starter === "nobody") {
     await deps.storage.leaveAfterEnd(step.vm, ["starting"]);
