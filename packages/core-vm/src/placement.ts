@@ -74,7 +74,7 @@ export function runsOnLocalDisk({ storage, started }: VmRecord): boolean {
   return storage === "local" || started?.hasLocalDisk === true;
 }
 
-/** The memory of the VM's instance, which may have been added to since its start. */
-export function runningMemoryMib(record: VmRecord): number {
-  return (record.started?.size ?? record).memoryMib;
+/** The size of the VM's instance, which may have been added to since its start. */
+export function runningSize(record: VmRecord): Pick<VmRecord, "memoryMib" | "vcpus"> {
+  return record.started?.size ?? record;
 }

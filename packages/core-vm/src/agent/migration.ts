@@ -13,7 +13,7 @@ import type { VmOperation } from "./operations.ts";
 import type { VmFacts } from "./facts.ts";
 import type { VmContext, VmHostState } from "./state.ts";
 import { addSample, beginHistory, type ProgressHistory, stallOf } from "./migration-progress.ts";
-import { runningMemoryMib, samePlacement } from "../placement.ts";
+import { runningSize, samePlacement } from "../placement.ts";
 import { type StepError, orderStep, waitsUntil } from "@quorate/core-step";
 
 export const MOVE_STALLED = "VM_MOVE_STALLED";
@@ -23,7 +23,10 @@ export function beginMigration(
   facts: VmFacts,
   { to, target }: Pick<VmOrder & { kind: "migrate" }, "to" | "target">,
 ): void {
-  const history = beginHistory(context.nowUs, facts.record === null ? 0 : runningMemoryMib(facts.record));
+  const history = beginHistory(
+    context.nowUs,
+    facts.record === null ? 0 : runningSize(facts.record).memoryMib,
+  );
   facts.migration = { to, target, history, cancelled: null };
 }
 

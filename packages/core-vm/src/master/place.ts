@@ -31,7 +31,7 @@ import { staysDownInCrashLoop } from "./restart-limit.ts";
 import { endOrderWait, noteOrderTimeout, waitsForOrder } from "./start-order.ts";
 import { fenceFor, waitsToFence } from "./storage-fence.ts";
 import { waitFor, waitForHolders, waitForDiskHost, waitForReturn, waitForToolHost } from "./wait-reasons.ts";
-import { reliesOnWatchdog, nameOf, runsHandedBack } from "../placement.ts";
+import { reliesOnWatchdog, nameOf, runningSize, runsHandedBack } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
 import { changeState, migrationOf, restartOf } from "./vm-state.ts";
 
@@ -194,8 +194,8 @@ export function fixedVms(context: RelocatorContext, waiting: readonly PlanVm[]):
   const fixed: PlanVm[] = [];
   const names = new Set(waiting.map(({ vm }) => vm));
   for (const { entry, newest } of managedVms(context)) {
-    const { vm, prio, wanted, started } = newest.record;
-    const { memoryMib, vcpus } = started?.size ?? newest.record;
+    const { vm, prio, wanted } = newest.record;
+    const { memoryMib, vcpus } = runningSize(newest.record);
     if (names.has(vm)) continue;
     const demand = { memoryMib, vcpus, prio, only: null, avoid: [] };
     // Affinity and anti-affinity groups apply to the target of a migration, so the source is listed under another name.

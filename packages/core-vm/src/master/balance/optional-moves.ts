@@ -1,7 +1,7 @@
 /** The conditions for a live migration that a VM can do without: rebalancing, failback and the return after a drain. */
 import { hostsWithout, type MovePurpose, type NodeId, type VmRecord } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
-import { runsOnLocalDisk } from "../../placement.ts";
+import { runsOnLocalDisk, runningSize } from "../../placement.ts";
 import { Layout, type Resident } from "../../planner/layout.ts";
 import { backupOf } from "../backup-waits.ts";
 import { forLiveMigration, whyUnlike } from "../migration-cpu.ts";
@@ -117,7 +117,7 @@ function residentsOf(context: RelocatorContext): Resident[] {
   return managedVms(context).flatMap(({ entry, newest }) => {
     const { record } = newest;
     if (!isOwned(entry) || record.wanted !== "running") return [];
-    const { memoryMib, vcpus } = record.started?.size ?? record;
+    const { memoryMib, vcpus } = runningSize(record);
     const { vm, prio } = record;
     const restarted = once(() => planVmOf(context, entry, newest, true));
     return {

@@ -2,7 +2,7 @@ import { type InstanceFailure, isOptionalMove, type NodeId, startLimitMs } from 
 import { waitsUntil, wakeAt } from "@quorate/core-step";
 import { MOVE_STALLED } from "../../agent/migration.ts";
 import { inspectEveryUs } from "../../agent/state.ts";
-import { runningMemoryMib, samePlacement } from "../../placement.ts";
+import { runningSize, samePlacement } from "../../placement.ts";
 import { withdrawForBackup } from "../backup-waits.ts";
 import { DRAIN_PAUSE_US } from "../migration-cancel.ts";
 import { isFreeBut } from "../place.ts";
@@ -127,7 +127,7 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
     if (failure !== undefined && samePlacement(about, migration.target))
       return refuseMove(context, entry, failure);
   }
-  const startUs = record === null ? 0 : startLimitMs(runningMemoryMib(record)) * 1000;
+  const startUs = record === null ? 0 : startLimitMs(runningSize(record).memoryMib) * 1000;
   if (waitsUntil(context, migration.sinceUs + Math.max(MOVE_LIMIT_US, 2 * startUs))) return;
   refuseMove(context, entry, {
     code: MOVE_STALLED,
