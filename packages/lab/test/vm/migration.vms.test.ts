@@ -12,14 +12,14 @@ const ASK_VM1 = `curl --fail --max-time 2 http://${guestOf(1).address}/`;
 const MAC = "52:54:00:51:55:ee";
 
 /**
- * A multiboot kernel: the header, then a loop that changes each page from 2 MiB to 3 MiB without a pause. It outruns 1 MiB/s
- * however much it is throttled, and it never sends a frame.
+ * A multiboot kernel: the header, then a loop that changes each page from 2 MiB to 4 MiB without a pause. It never
+ * sends a frame. At full throttle it sleeps for a second at a time, so at 1 MiB/s a round must last longer than that to never converge.
  */
 const BUSY_KERNEL = Buffer.from(
   "02b0ad1b00000100fe4f51e4" +
     "00001000000010000000000000000000" +
     "20001000" +
-    "bf00002000ff0781c70010000081ff0000300072f0ebe9",
+    "bf00002000ff0781c70010000081ff0000400072f0ebe9",
   "hex",
 );
 
