@@ -118,6 +118,9 @@ function moveInProgress({ vms }: VmsView, phaseMs: number): Verdict | null {
 }
 
 function notUp({ vms }: VmsView): Wait | null {
+  // Its host limits a start by the VM's size.
+  const starting = vms.find(({ state }) => state === "starting");
+  if (starting !== undefined) return waitFor(`${starting.vm} is being started.`, "work");
   const first = vms.find(({ state }) => state === "down" || state === "booting");
   return first === undefined ? null : waitFor(first.blocked ?? `${first.vm} is not ready yet.`, "startUp");
 }

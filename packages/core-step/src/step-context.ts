@@ -68,6 +68,8 @@ export interface Operation<Step> {
 /** A step whose last attempt failed. It is not ordered again before `retryAtUs`. */
 export interface StepFailure {
   failures: number;
+  /** When the first of these consecutive failures happened. */
+  sinceUs: number;
   retryAtUs: number;
   error: StepError;
 }
@@ -164,9 +166,10 @@ export function noteFailure<Step extends Named>(
   error: StepError,
 ): void {
   const { state, timing, nowUs } = context;
-  const failures = (failureOf(state, key, kind)?.failures ?? 0) + 1;
+  const before = failureOf(state, key, kind);
+  const [failures, sinceUs] = [(before?.failures ?? 0) + 1, before?.sinceUs ?? nowUs];
   const waitUs = backOffUs(timing.retryFirstUs, timing.retryMostUs, failures - 1);
-  state.failedSteps[`${key}/${kind}`] = { failures, retryAtUs: nowUs + waitUs, error };
+  state.failedSteps[`${key}/${kind}`] = { failures, sinceUs, retryAtUs: nowUs + waitUs, error };
   if (failures === 1)
     context.recordReason(error.code, error.message, { step: kind, subject: key, remedy: error.hint });
 }

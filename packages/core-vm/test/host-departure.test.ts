@@ -200,6 +200,15 @@ describe("the departure of a host", () => {
     const busy = running();
     expect(advance(busy, 30)).toBe(false);
     expect(advance(busy, 35)).toBe(true);
+    // The time counts anew after each answer.
+    busy.failing.clear();
+    for (let second = 0; second < 10; second += 1) {
+      busy.input({ kind: "leave", leftUs: 600_000_000 });
+      busy.assign([run()], { clears: true });
+      busy.run(1_000_000);
+    }
+    expect(advance(busy, 45)).toBe(false);
+    expect(advance(busy, 25)).toBe(true);
   });
 
   it("waits for the VMs of other stopping hosts that need its vote", () => {

@@ -151,6 +151,41 @@ describe("a guest that keeps pausing itself", () => {
     ]);
   });
 
+  it("no longer waits for space if the retries fail for another cause", () => {
+    const bench = running();
+    const pause = (cause = {}) => {
+      bench.copies = [{ vm: "a", state: "paused", ...cause }];
+      bench.input({ kind: "changed" });
+      bench.run(2_000_000);
+    };
+    pause({ fullDisk: { disk: "vda" } });
+    expect(bench.reports.at(-1)?.copies[0]?.fullDisk).toBeDefined();
+    for (let each = 0; each < 20; each += 1) pause();
+    expect(bench.reports.at(-1)?.copies[0]?.fullDisk).toBeUndefined();
+    expect(bench.reasons).not.toContain("VM_STORAGE_FREED");
+  });
+
+  it("is killed once it has failed to shut down for the whole grace period of the latest stop", () => {
+    const bench = running();
+    const stop = { kind: "stop", vm: "a", placement: { term: 1, number: 10 } } as const;
+    const graceS = bench.state.config.shutdownGraceUs / 1_000_000;
+    const isKilledWithin = (seconds: number) => {
+      for (let each = 0; each < seconds && !bench.reasons.includes("VM_ENDED_HARD"); each += 1) {
+        bench.copies = [{ vm: "a", state: "paused" }];
+        bench.input({ kind: "changed" });
+        bench.run(1_000_000);
+      }
+      return bench.reasons.includes("VM_ENDED_HARD");
+    };
+    bench.failing.add("shutdown-copy");
+    for (const order of [stop, run(), stop]) {
+      bench.assign([order]);
+      expect(isKilledWithin(graceS - 2)).toBe(false);
+    }
+    expect(isKilledWithin(15)).toBe(true);
+    expect(bench.copies).toEqual([]);
+  });
+
   it("is resumed at a steady pace and not reported while QEMU reconnects after its gate was closed", () => {
     const bench = running();
     bench.run(1_500_000, "none");

@@ -139,7 +139,12 @@ describe("the watchdog of a host", () => {
 
   it("that could not be armed is tried again for the next VM, however long ago that was", () => {
     const bench = ordered({ gated: false });
-    bench.state.failedSteps["watchdog/arm-watchdog"] = { failures: 5, retryAtUs: bench.nowUs, error: ERROR };
+    bench.state.failedSteps["watchdog/arm-watchdog"] = {
+      failures: 5,
+      sinceUs: 0,
+      retryAtUs: bench.nowUs,
+      error: ERROR,
+    };
     bench.state.watchdog = null;
     bench.assign([order({ gated: false })]);
     bench.run(500_000);

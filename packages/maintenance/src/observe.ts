@@ -128,6 +128,7 @@ export async function observeVms(
 function stateOf({ wanted, state, movingTo, health }: VmLine): VmView["state"] {
   if (wanted !== "running") return "stopped";
   if (movingTo !== null) return "moving";
+  if (state === "starting") return state;
   if (!["running", "paused", "suspended", "crashed"].includes(state)) return "down";
   return health?.state === "booting" ? "booting" : "up";
 }

@@ -57,15 +57,13 @@ export function guestFlagsDifference(needed: string, { guestFlags }: Processor):
 }
 
 /**
- * A source or master of a released version requires all of the source's kernel flags on the target. So a host reports
- * those of such peers that no guest sees as its own, or it could take no guest from them after an upgrade of its kernel.
+ * A source or master of a released version requires all of the source's kernel flags on the target. While there is such a peer, a host
+ * reports its peers' flags that no guest sees as its own, or it could take no guest from them after an upgrade of its kernel.
  */
 export function withPeersHostFlags(own: Processor, peers: readonly Processor[]): Processor {
-  if (own.flags === undefined) return own;
+  if (own.flags === undefined || peers.every(({ guestFlags }) => guestFlags !== undefined)) return own;
   const added = peers
-    .filter(
-      ({ name, model, guestFlags }) => guestFlags === undefined && name !== own.name && model === own.model,
-    )
+    .filter(({ name, model }) => name !== own.name && model === own.model)
     .flatMap(({ flags }) => missingFrom(own.flags, flags).filter((flag) => HOST_FLAGS.has(flag)));
   if (added.length === 0) return own;
   return { ...own, flags: [...flagsOf(own.flags), ...new Set(added)].sort().join(" ") };

@@ -7,6 +7,8 @@ import type { VmContext } from "./state.ts";
 
 /** QEMU repeats the failed write as soon as the VM is resumed, so a storage that is still full pauses it sooner. */
 const RUNS_AFTER_US = 3_000_000;
+/** The event with a pause's cause may come late, but not for all the retries within this time. */
+const OTHER_CAUSE_AFTER_US = 30_000_000;
 
 export function takeFullDisk(context: VmContext, facts: VmFacts, { state, fullDisk }: SeenInstance): void {
   const { vm, instance } = facts;
@@ -26,7 +28,10 @@ export function takeFullDisk(context: VmContext, facts: VmFacts, { state, fullDi
       disk: fullDisk,
       placement: instance.placement,
       sinceUs: facts.full?.sinceUs ?? context.nowUs,
+      lastAtUs: context.nowUs,
     };
+  } else if (state === "paused" && context.nowUs >= (facts.full?.lastAtUs ?? 0) + OTHER_CAUSE_AFTER_US) {
+    facts.full = undefined;
   } else if (
     facts.full !== undefined &&
     state === "running" &&
@@ -34,11 +39,15 @@ export function takeFullDisk(context: VmContext, facts: VmFacts, { state, fullDi
   ) {
     const { disk } = facts.full.disk;
     const pausedMs = Math.round((instance.sinceUs - facts.full.sinceUs) / 1000);
-    context.recordReason("VM_STORAGE_FREED", `${vm} runs again, because there is space for disk ${disk}.`, {
-      vm,
-      disk,
-      pausedMs,
-    });
+    context.recordReason(
+      "VM_STORAGE_FREED",
+      `${vm} runs again: disk ${disk} no longer reports a lack of space.`,
+      {
+        vm,
+        disk,
+        pausedMs,
+      },
+    );
     facts.full = undefined;
     facts.relapses = null;
   }

@@ -4,7 +4,7 @@ import { leaseEndUs, leaseVerdict, INSPECT_KEY, type VmHostState, type VmContext
 import { killKey } from "./blocked.ts";
 import { instanceKey } from "./operations.ts";
 import { reliesOnWatchdog } from "../placement.ts";
-import { hasFailed, waitsUntil } from "@quorate/core-step";
+import { failureOf, waitsUntil } from "@quorate/core-step";
 import { orderInterruption } from "./interrupt.ts";
 import { activeVms } from "./idle.ts";
 
@@ -20,7 +20,8 @@ const AFTER_GUEST_US = 3_000_000;
 /** Without a quorum no VM can be migrated or shut down. The host waits this long for the quorum to return. */
 const CUT_OFF_FOR_US = 10_000_000;
 /**
- * The same holds while the hypervisor is silent. The host waits this long, because systemd restarts a dead libvirtd.
+ * The same holds while the hypervisor is silent. The host waits this long, because systemd restarts a dead libvirtd,
+ * and a healthy one lists no domain for up to 40 s while a large QEMU exits.
  */
 const SILENT_FOR_US = 60_000_000;
 
@@ -82,6 +83,23 @@ export function enforceDeadline(context: VmContext, { vm }: VmFacts): void {
   const message = `${vm} has not shut down within ${seconds} s and is being killed, because its host must be off soon.`;
   const reason = { code: "VM_ENDED_HARD" as const, message, facts: { seconds } };
   orderInterruption(context, killKey(vm), { kind: "destroy-copy", vm, reason });
+}
+
+/**
+ * Destroys a guest that is to stop, once disk errors have kept it from shutting down for the whole grace period. libvirt refuses
+ * to ask a paused guest. Returns whether that time is up.
+ */
+export function enforceGrace(context: VmContext, facts: VmFacts): boolean {
+  const { vm, instance, relapses } = facts;
+  const keepsPausing = relapses !== null && relapses.times >= 2 && relapses.isExpected !== true;
+  if (!keepsPausing || instance?.state !== "paused" || instance.held === true) return false;
+  facts.stopStalledAtUs ??= context.nowUs;
+  if (waitsUntil(context, facts.stopStalledAtUs + graceUs(context))) return false;
+  const seconds = Math.round((context.nowUs - facts.stopStalledAtUs) / 1_000_000);
+  const message = `${vm} has not shut down within ${seconds} s and is being killed, because disk errors keep pausing it.`;
+  const reason = { code: "VM_ENDED_HARD" as const, message, facts: { seconds } };
+  orderInterruption(context, instanceKey(vm), { kind: "destroy-copy", vm, reason });
+  return true;
 }
 
 /**
@@ -167,8 +185,9 @@ function mayNeedWatchdog({ record }: VmFacts): boolean {
  */
 export function isLeftBehind({ state, nowUs }: Pick<VmContext, "state" | "nowUs">): boolean {
   if (state.leaving === null) return false;
-  const isSilent = hasFailed(state, INSPECT_KEY, "inspect-copies");
-  if (isSilent && nowUs >= state.leaving.sinceUs + SILENT_FOR_US) return true;
+  const silence = failureOf(state, INSPECT_KEY, "inspect-copies");
+  if (silence !== undefined && nowUs >= Math.max(state.leaving.sinceUs, silence.sinceUs) + SILENT_FOR_US)
+    return true;
   if (leaseVerdict(state, nowUs) !== "no") return false;
   return nowUs >= Math.max(state.leaving.sinceUs, leaseEndUs(state)) + CUT_OFF_FOR_US;
 }

@@ -21,7 +21,7 @@ import { arrivalsOf } from "./arrivals.ts";
 import { waitsForBackup, watchBackup } from "./backups.ts";
 import { isClaimed } from "./gates.ts";
 import { planClock } from "./guest-clock.ts";
-import { enforceDeadline, graceUs, noteReturns, orderWhileLeaving } from "./host-stop.ts";
+import { enforceGrace, enforceDeadline, graceUs, noteReturns, orderWhileLeaving } from "./host-stop.ts";
 import { beginMigration, cancelKey, cancelMigration, giveUpStalled, planAnnouncement } from "./migration.ts";
 import { ageMark, noteMark } from "./move-mark.ts";
 import { planProtection } from "./protection.ts";
@@ -89,6 +89,7 @@ function planVm(
   const order = orderWhileLeaving(context, facts, held.order);
   if (order === null) return;
   noteMark(facts, order);
+  if (order.kind !== "stop") facts.stopStalledAtUs = undefined;
   // Orders for a released placement are ignored. Any instance that has appeared since was started outside Quorate, and
   // the master decides whether to destroy it once it has been reported.
   if (order.kind !== "destroy" && isOver(facts, order.placement)) return;
@@ -288,6 +289,7 @@ function planStop(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "
   if (isHold(facts)) return retire(context, facts, "it only served a hold on the disks, which is over");
   if (facts.instance?.pausedBy !== undefined)
     return retire(context, facts, "it is to stop, and a guest that has panicked or hung cannot shut down");
+  if (enforceGrace(context, facts)) return;
   if (state === "paused") resume(context, facts);
   if (state === "incoming" || state === "incoming-complete")
     retire(context, facts, "it is to stop, and has not run since its live migration");

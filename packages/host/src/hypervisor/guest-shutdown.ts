@@ -21,7 +21,12 @@ export interface Guest {
 export async function shutsDownWithin(guest: Guest, graceMs: number): Promise<boolean> {
   const { promise, resolve, reject } = Promise.withResolvers<boolean>();
   const over = new AbortController();
-  const check = () => void guest.isGone().then((isGone) => isGone && resolve(true), reject);
+  // libvirt lists no domain while a large QEMU exits, so only the last look may fail the shutdown.
+  const check = () =>
+    void guest.isGone().then(
+      (isGone) => isGone && resolve(true),
+      () => {},
+    );
   const ask = async () => {
     if (!(await guest.ask())) return resolve(true);
     check();

@@ -67,8 +67,8 @@ export interface RealHypervisorOptions {
 }
 
 const DEFAULT_TIMEOUT_MS = 10_000;
-/** Libvirt itself gives up on a process that does not die after 15 s (SIGTERM, then SIGKILL). */
-const DESTROY_TIMEOUT_MS = 40_000;
+/** Libvirt itself gives up on a process that does not die after 40 s, plus 2 s for each device that is passed through. */
+const DESTROY_TIMEOUT_MS = 60_000;
 const WARM_UP_TIMEOUT_MS = 120_000;
 
 /**

@@ -30,6 +30,17 @@ it("waits for a guest that takes three minutes", async () => {
   expect([await outcome, listeners.size]).toEqual([true, 0]);
 });
 
+it("goes on if libvirt does not answer for a while", async () => {
+  let isBusy = true;
+  const { outcome, listeners } = slowGuest(() =>
+    isBusy ? Promise.reject(new Error()) : Promise.resolve(true),
+  );
+  for (const listener of listeners) listener();
+  isBusy = false;
+  await vi.advanceTimersByTimeAsync(GRACE_MS);
+  expect(await outcome).toBe(true);
+});
+
 it.each([
   ["gives up a guest that hangs", false, () => Promise.resolve(false)],
   [

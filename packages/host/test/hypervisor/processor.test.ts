@@ -46,6 +46,8 @@ it("reports the flags that a released source requires, as far as no guest sees t
   const released = await processorOf("Gold 6230", 85, "avx invpcid_single sse");
   expect(withPeersHostFlags(own, [released, released])).toEqual({ ...own, flags: "invpcid_single sse" });
   expect(withPeersHostFlags(own, [{ ...released, guestFlags: "avx sse" }])).toEqual(own);
+  const peers = [{ ...released, guestFlags: "avx sse" }, { name: "a released master's" }];
+  expect(withPeersHostFlags(own, peers).flags).toContain("invpcid_single");
 });
 
 it("compares with a released version by name only, in the released format", async () => {

@@ -48,13 +48,7 @@ describe.runIf(process.arch === "x64")("a VM's storage", { timeout: 300_000 }, (
   });
 
   it("is called full everywhere, until the guest continues", async () => {
-    const record = product.lab.record();
-    const fill = `${diskPath(record, GUEST)}.fill`;
-    // The lab's storage keeps its disks in a tmpfs, which is shrunk to what they use.
-    const script =
-      'cd "${0%/*}"; mount -o "remount,size=$(($(du -sk . | cut -f 1) + 1024))k" "$PWD"; ! cat /dev/zero > "$0"';
-    const inside = fill.replace(/^.proc.\d+.root/, "");
-    await command(["nsenter", "-t", String(record.storage?.init.pid), "-m", "sh", "-ec", script, inside]);
+    const fill = await fillStorage();
 
     const named = mentioning("vm1", "vda", `${STORAGE_ADDRESS}:${GUEST.diskPort}`, "no space");
     await expect.poll(() => problem("machine_waits"), POLL).toMatchObject({ message: named });
@@ -71,4 +65,24 @@ describe.runIf(process.arch === "x64")("a VM's storage", { timeout: 300_000 }, (
     expect(codes?.slice(-2)).toEqual(["VM_STORAGE_FULL", "VM_STORAGE_FREED"]);
     expect(await product.shell(8, "quorate incident")).toMatch(/Downtime: vm1 /);
   });
+
+  it("does not keep its guest from being stopped", async () => {
+    await product.shell(8, "quorate config set shutdown_grace=5000");
+    await fillStorage();
+    await expect.poll(() => problem("machine_waits"), POLL).toBeDefined();
+    await product.shell(8, "quorate vm stop vm1 --timeout 40s");
+    expect(await product.shell(4, "quorate log -n 20 --json")).toContain("VM_ENDED_HARD");
+  });
 });
+
+/** Returns the file that takes up the space. */
+async function fillStorage(): Promise<string> {
+  const record = product.lab.record();
+  const fill = `${diskPath(record, GUEST)}.fill`;
+  // The lab's storage keeps its disks in a tmpfs, which is shrunk to what they use.
+  const script =
+    'cd "${0%/*}"; mount -o "remount,size=$(($(du -sk . | cut -f 1) + 1024))k" "$PWD"; ! cat /dev/zero > "$0"';
+  const inside = fill.replace(/^.proc.\d+.root/, "");
+  await command(["nsenter", "-t", String(record.storage?.init.pid), "-m", "sh", "-ec", script, inside]);
+  return fill;
+}

@@ -82,7 +82,9 @@ export async function moveVm(
         throw new QuorateError("MIGRATION_REFUSED", message, entry?.moveFailure?.hint ?? show);
       }
       if (!begun && line.movingTo !== to) refuseWithoutHost(line, master);
-      if (line.migration !== undefined || line.blocked !== null) activeMs = nowMs;
+      // The target of a large VM may take longer than the limit to start, and the source gives that up by itself.
+      if (line.state === "migrating" || line.migration !== undefined || line.blocked !== null)
+        activeMs = nowMs;
       if (line.movingTo !== null) begun = true;
       else if (!begun && line.blocked === null && line.node !== to) {
         // A request that has not started is known only to the master that accepted it, so it is sent again to a new
