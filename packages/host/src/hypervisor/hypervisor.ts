@@ -296,6 +296,8 @@ export interface MigrationTarget extends MemoryDestination {
   readonly resultFile?: string;
   /** May be called before the migration resolves: the target is complete, and the local instance can never run again. */
   readonly onConfirmed?: () => void;
+  /** May be called after that: the local instance has closed its disks, and only frees its memory. */
+  readonly onClosed?: () => void;
   /** The stored definition, whose storage marks a VM that was started outside Quorate gets on the target. */
   readonly definition?: string | undefined;
   /** Is called if the migration has also removed a persistent definition here. */

@@ -18,6 +18,7 @@ import type { DomainProcess } from "./domain-states.ts";
 import { hostOf, resetIfStalled } from "./migration-connections.ts";
 import { DEFAULT_DOWNTIME_MS, FIRST_DOWNTIME_MS, nextDowntimeMs, setDowntime } from "./migration-downtime.ts";
 import { readResult, recordingResult, watchConfirmation } from "./migration-result.ts";
+import { qemuPidOf, untilExiting } from "./qemu-exit.ts";
 import { virsh } from "./virsh.ts";
 import { migrationFlags, migrationRefused, parseMigrationProgress } from "./migration-job.ts";
 import { JOBS_TIMEOUT_MS, type LibvirtClient, noDomain } from "./libvirt-client.ts";
@@ -77,13 +78,18 @@ export class OutgoingMigrations {
   }
 
   async #run(name: string, target: MigrationTarget, more: readonly string[]): Promise<void> {
-    const { resultFile, onConfirmed = () => {} } = target;
+    const { resultFile, onConfirmed = () => {}, onClosed = () => {} } = target;
     const { context } = this.#libvirt;
     const flags = [...migrationFlags(target.bandwidthMibPerS), ...more];
     const command = (domain: string) => ["migrate", ...flags, domain, ...migrationUris(target)];
     await setDowntime(this.#libvirt, name, FIRST_DOWNTIME_MS);
     this.#outgoing.set(name, { destination: target, downtimeMs: FIRST_DOWNTIME_MS, progress: null });
-    const unwatch = watchConfirmation(this.#statusDirectory, name, onConfirmed);
+    const ended = new AbortController();
+    const pid = qemuPidOf(this.#statusDirectory, name);
+    const unwatch = watchConfirmation(this.#statusDirectory, name, () => {
+      onConfirmed();
+      if (pid !== null) void untilExiting(pid, ended.signal).then(onClosed, () => {});
+    });
     try {
       const uuid = await this.#libvirt.claims.uuidOf(name);
       if (uuid === null) throw noDomain(name);
@@ -95,6 +101,7 @@ export class OutgoingMigrations {
       throw error;
     } finally {
       unwatch();
+      ended.abort();
       this.#outgoing.delete(name);
     }
   }

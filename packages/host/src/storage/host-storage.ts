@@ -163,13 +163,9 @@ export class HostStorage {
     );
   }
 
-  needsLeaving(number: number): boolean {
-    return [...this.#drivers.values()].some((driver) => driver.needsLeaving?.(number) === true);
-  }
-
   /** This and `release` ask every driver, because the instance's definition may be lost or replaced. */
-  async leave(number: number): Promise<void> {
-    for (const driver of this.#drivers.values()) await driver.leave?.(number);
+  async leave(number: number, { isExiting = false } = {}): Promise<void> {
+    for (const driver of this.#drivers.values()) await driver.leave?.(number, isExiting);
   }
 
   async abort(number: number): Promise<void> {

@@ -183,13 +183,12 @@ export interface StorageDriver {
   reconnect?(vm: StorageVm): Promise<void>;
   /** What the target of a live migration must know about this host's use of the storage. It does no I/O that can block. */
   handover?(number: number): string | null;
-  /** Whether the target of a live migration must wait for the source's exit and `leave`. It does no I/O that can block. */
-  needsLeaving?(number: number): boolean;
   /**
    * Called on the source when a live migration has ended the instance, while its gate is still open. It gives back what
    * the storage would otherwise withhold from the target. Does nothing, quickly, for a VM that does not use this kind.
+   * With `isExiting`, the instance's process can never run again, but may still exist.
    */
-  leave?(number: number): Promise<void>;
+  leave?(number: number, isExiting: boolean): Promise<void>;
   /**
    * Called while the instance is being destroyed behind a closed gate. It fails the requests that would keep the process
    * from exiting, and a `prepare` that is in flight. Does nothing, quickly, for a VM that does not use this kind.

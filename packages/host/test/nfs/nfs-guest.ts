@@ -331,6 +331,27 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     await first.release(vm);
   },
 
+  async leaving() {
+    const path = await image();
+    const vm = await define(disk(path));
+    await start(vm);
+    const pid = await sh(`cat /run/libvirt/qemu/${vm.vm}.pid`);
+    // This process stands for a QEMU that is still freeing its memory.
+    const asUser = ["setpriv", `--reuid=${vm.user}`, `--regid=${vm.user}`, "--clear-groups"];
+    const script = "echo ready; exec sleep 1d";
+    const exiting = spawn("nsenter", ["--mount", "--target", pid.trim(), ...asUser, "sh", "-c", script]);
+    await once(exiting.stdout, "data");
+    await second.attach(vm, first.storage.handover(vm.number));
+    await Promise.all([first.storage.leave(vm.number, { isExiting: true }), hypervisor.destroy(vm.vm)]);
+    const clients = `nsenter --net=/run/quorate-storage/${vm.number}.net grep -c ^v /proc/net/nfsfs/servers || true`;
+    equal((await sh(clients)).trim(), "0");
+    await first.closeGate(vm);
+    await second.write(vm, path, 2);
+    exiting.kill();
+    await Promise.all([first.release(vm), second.release(vm)]);
+    equal(await leftovers(vm), "");
+  },
+
   async adoption() {
     const [path, uuid] = [await image(), randomUUID()];
     const vm = await define(disk(path), { uuid });

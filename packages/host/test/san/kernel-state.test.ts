@@ -76,7 +76,7 @@ it.each([{ inflight: "0 1" }, { state: "blocked" }])(
 it("the source of a live migration is released without a path, because all its writes were acknowledged", async () => {
   usedBy(7);
   setDisk("sdb", { state: "blocked" });
-  await newDriver().leave?.(7);
+  await newDriver().leave?.(7, true);
   await expect(newDriver().release(7)).resolves.toBeUndefined();
 });
 

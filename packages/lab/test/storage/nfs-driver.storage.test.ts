@@ -26,6 +26,7 @@ describe.each(["3", "4.2"])("a VM on NFS %s", (version) => {
     ["runs on an export with root_squash, with a backing image, an ISO image and a snapshot", "squashed"],
     ["writes snapshots and merges them through its own mount only", "snapshots"],
     ["keeps its locks while the target of a live migration mounts, and a start evicts both", "migration"],
+    ["leaves the server before the source of its live migration has exited", "leaving"],
     ["keeps its access while a host prepares to adopt it", "adoption"],
     ["is released and starts again after a crash at any step", "crashes"],
   ])("%s", (_what, scenario) => expectToPass(scenario, version));

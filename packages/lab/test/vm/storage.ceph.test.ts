@@ -49,6 +49,8 @@ describe.runIf(process.arch === "x64")("a VM whose disk is in Ceph", () => {
     const { stdout } = await product.quorate(to, "vm", "move", "vm1", String(to));
     expect(stdout).toContain(`vm1 runs on node ${to}`);
     expect((await answer()).run).toBe(before.run);
+    // The target would have had to shut out a source that kept its lock.
+    expect(await ceph.run("ceph", "osd", "blocklist", "ls")).not.toContain(":0/");
   });
 
   it("never writes from a frozen host, even after it thaws", async () => {

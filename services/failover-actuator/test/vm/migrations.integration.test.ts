@@ -5,22 +5,24 @@ import { Migrations, type MigrationsOptions } from "../../src/vm/migration/migra
 
 const [HERE, THERE, BACK] = [1, 2, 3].map((number) => ({ term: 1, number })) as [Name, Name, Name];
 const STEP = { kind: "migrate-copy", vm: "vm1", placement: HERE, to: 8, target: THERE } as const;
+const ON_CEPH = "<source protocol='rbd' name='vms/vm1'/>";
 type Name = { term: number; number: number };
 
 /** libvirt confirms each migration at once, and the source's QEMU exits when the test says so. */
-function source({ xml = "<domain/>", needsLeaving = false, result = "completed" } = {}) {
+function source({ xml = "<domain/>", closes = false, result = "completed" } = {}) {
   const exit = Promise.withResolvers<void>();
   const state = { placement: HERE, leaves: 0 };
   const options = {
     runDir: temporaryDirectory(),
     hypervisor: {
-      migrate(_vm: string, { onConfirmed }: { onConfirmed(): void }) {
+      migrate(_vm: string, { onConfirmed, onClosed }: { onConfirmed(): void; onClosed(): void }) {
         onConfirmed();
+        if (closes) onClosed();
         return exit.promise;
       },
       inheritMigration: async () => result,
     },
-    storage: { needsLeaving: () => needsLeaving, leave: async () => void (state.leaves += 1) },
+    storage: { leave: async () => void (state.leaves += 1) },
     definitions: { peek: () => ({ xml }) },
     processors: { checkDeparture: async () => {} },
     tunnels: { open: async () => null },
@@ -38,9 +40,9 @@ function source({ xml = "<domain/>", needsLeaving = false, result = "completed" 
 }
 
 it.each([
-  ["NBD or a SAN", {}, 1],
-  ["NFS", { needsLeaving: true }, 0],
-  ["Ceph", { xml: "<source protocol='rbd' name='vms/vm1'/>" }, 0],
+  ["NBD, NFS or a SAN", {}, 1],
+  ["Ceph that has closed its image", { xml: ON_CEPH, closes: true }, 1],
+  ["Ceph that may still have its lock", { xml: ON_CEPH }, 0],
 ])(
   "a source on %s leaves its storage once, before QEMU's exit if it can",
   async (_, kind, leavesBeforeExit) => {

@@ -30,7 +30,7 @@ async function hostWith(xml: string, peer: Peer) {
     bus: { nodeId: 4, request },
     hypervisor,
     runDir: temporaryDirectory(),
-    storage: { needsLeaving: () => false, leave: async () => {} },
+    storage: { leave: async () => {} },
     definitions: { peek: () => known, find: async () => known },
     tunnels: { open: async () => null, cancel: () => {} },
     targetOf: () => ({ address: "there", port: 1 }),

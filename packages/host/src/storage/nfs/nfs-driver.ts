@@ -34,6 +34,8 @@ const STATE_DIRECTORY = "/run/quorate/nfs";
 const RELEASE_TIMEOUT_MS = 60_000;
 /** The guest is paused meanwhile. */
 const LEAVE_TIMEOUT_MS = 5_000;
+/** libvirt waits this long for a QEMU that it has killed. */
+const EXIT_TIMEOUT_MS = 40_000;
 /** The default of Linux, with a margin. */
 const SERVER_LEASE_MS = 100_000;
 const REGRANT_TIMEOUT_MS = 2_000;
@@ -161,14 +163,10 @@ class NfsDriver implements StorageDriver {
     return this.#attachments.get(number)?.client ?? null;
   }
 
-  /** QEMU's own mount namespace keeps the client, and with it the delegations, until the process has exited. */
-  needsLeaving(number: number): boolean {
-    return this.#isAttached(number);
-  }
-
-  async leave(number: number): Promise<void> {
+  async leave(number: number, isExiting: boolean): Promise<void> {
     if (!this.#isAttached(number)) return;
-    await this.#shell.run("leave", [mountsDirectoryOf(number)], LEAVE_TIMEOUT_MS);
+    const values = [mountsDirectoryOf(number), isExiting ? vmUser(number) : ""];
+    await this.#shell.run("leave", values, LEAVE_TIMEOUT_MS + (isExiting ? EXIT_TIMEOUT_MS : 0));
     this.#delegatedUntilMs.set(number, 0);
   }
 

@@ -23,7 +23,7 @@ import type { MigrationTunnels } from "./tunnel.ts";
 export interface MigrationsOptions {
   readonly hypervisor: Hypervisor;
   readonly runDir: string;
-  readonly storage: Pick<VmStorage, "needsLeaving" | "leave">;
+  readonly storage: Pick<VmStorage, "leave">;
   readonly definitions: Pick<Definitions, "peek">;
   readonly processors: Pick<Processors, "checkDeparture">;
   readonly tunnels: Pick<MigrationTunnels, "open" | "cancel">;
@@ -63,9 +63,9 @@ export class Migrations {
   async send(step: MigrateStep): Promise<void> {
     const { vm } = step;
     const { storage } = this.#options;
-    const confirmed = Promise.withResolvers<void>();
+    const [confirmed, closed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     this.#inherited.delete(vm);
-    const sent = this.#send(step, confirmed.resolve);
+    const sent = this.#send(step, confirmed.resolve, closed.resolve);
     this.#sending.set(
       vm,
       sent.catch(() => null).finally(() => this.#sending.delete(vm)),
@@ -76,7 +76,7 @@ export class Migrations {
       this.#notes.delete(vm);
       throw error;
     }
-    if (storage.needsLeaving(vm) || this.#mayLockOnCeph(vm)) await this.awaitEnd(vm);
+    if (this.#mayLockOnCeph(vm)) await Promise.race([closed.promise, this.awaitEnd(vm)]);
     await storage.leave(vm);
   }
 
@@ -118,7 +118,7 @@ export class Migrations {
     this.#notes.delete(vm);
   }
 
-  async #send(step: MigrateStep, onConfirmed: () => void): Promise<void> {
+  async #send(step: MigrateStep, onConfirmed: () => void, onClosed: () => void): Promise<void> {
     const { vm, to, placement, target, bandwidthMibPerS } = step;
     const { hypervisor, tunnels } = this.#options;
     const host = this.#options.targetOf(to);
@@ -153,6 +153,7 @@ export class Migrations {
           ended.abort();
           onConfirmed();
         },
+        onClosed,
         onUndefined: () => {
           const message = `libvirt's definition of ${vm} was removed here, because the VM was migrated to node ${to}.`;
           this.#options.logReason({ code: "VM_DEFINITION_TAKEN_OVER", message, facts: { vm } });

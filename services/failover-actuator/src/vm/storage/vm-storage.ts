@@ -225,29 +225,29 @@ export class VmStorage {
       instance != null &&
       states.includes(instance.state)
     )
-      await this.#attempt("leave", vm, `the images of ${vm} may be busy for a while`);
-  }
-
-  needsLeaving(vm: VmId): boolean {
-    const number = this.#options.ruleset.numberOf(vm);
-    return number !== undefined && this.host.needsLeaving(number);
+      await this.#attempt(
+        vm,
+        (number) => this.host.leave(number),
+        `the images of ${vm} may be busy for a while`,
+      );
   }
 
   /** Follows a completed live migration. A failure is only logged, because the VM belongs to the target by now. */
   leave(vm: VmId): Promise<void> {
-    return this.#attempt("leave", vm, `${vm} may wait for its storage on its new host`);
+    const leave = (number: number) => this.host.leave(number, { isExiting: true });
+    return this.#attempt(vm, leave, `${vm} may wait for its storage on its new host`);
   }
 
   /** A failure is only logged, because the process may exit anyway, and the release checks what is left. */
   abort(vm: VmId): Promise<void> {
-    return this.#attempt("abort", vm, `${vm} may hang in its storage`);
+    return this.#attempt(vm, (number) => this.host.abort(number), `${vm} may hang in its storage`);
   }
 
-  async #attempt(step: "leave" | "abort", vm: VmId, consequence: string): Promise<void> {
+  async #attempt(vm: VmId, step: (number: number) => Promise<void>, consequence: string): Promise<void> {
     const { ruleset, logFailure } = this.#options;
     const number = ruleset.numberOf(vm);
     if (number === undefined) return;
-    await this.host[step](number).catch((error: unknown) => logFailure(error, consequence));
+    await step(number).catch((error: unknown) => logFailure(error, consequence));
   }
 
   async #reconnect(vm: VmId): Promise<void> {
