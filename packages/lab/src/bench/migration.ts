@@ -9,9 +9,10 @@ import type { VmBench } from "./vm-bench.ts";
 
 const DIRECTORY = "/var/lib/quorate-guests";
 const [MANAGED, TWIN] = [guestOf(1), guestOf(2)];
-/** The memory is touched from the start, and has small pages, which take longest to free. */
-const TOUCHED =
-  "<memoryBacking><source type='memfd'/><access mode='shared'/><allocation mode='immediate'/></memoryBacking>";
+/** Such memory has small pages, which take longest to free, and the host can write to it. */
+const SHARED = "<memoryBacking><source type='memfd'/><access mode='shared'/></memoryBacking>";
+/** The guest's kernel uses no more than this. */
+const USED_MIB = 96;
 
 /** The two guests run in turn, so that the computer needs memory for only one migration. */
 export function takeMove(memoryMib: number) {
@@ -20,7 +21,8 @@ export function takeMove(memoryMib: number) {
     const addressOf = async (host: number) => (await bench.shell(host, "hostname -I")).split(" ")[0] ?? "";
     const define = (guest: Guest, server: string) => {
       const xml = domainXml(guest)
-        .replace(/>\d+<\/memory>/, `>${memoryMib}</memory>${TOUCHED}`)
+        .replace(/>\d+<\/memory>/, `>${memoryMib}</memory>${SHARED}`)
+        .replace("<cmdline>", `<cmdline>mem=${USED_MIB}M `)
         .replace(STORAGE_ADDRESS, server);
       writeFileSync(join(guestImageDirectory(bench.lab.record()), `${guest.name}.xml`), xml);
       return `${DIRECTORY}/${guest.name}.xml`;
@@ -32,6 +34,7 @@ export function takeMove(memoryMib: number) {
     const from = (await readVms(bench.lab, master))?.[0]?.node ?? 0;
     const others = bench.othersOf(from);
     const [to = 0, watcher = 0] = round % 2 === 0 ? others : others.toReversed();
+    await bench.shell(from, fillScript(MANAGED, memoryMib));
     const gapMs = await silenceDuring(bench, watcher, MANAGED, () => bench.move(master, MANAGED.name, to));
     await bench.shell(master, `quorate vm stop ${MANAGED.name} --wait`);
 
@@ -39,6 +42,7 @@ export function takeMove(memoryMib: number) {
     const nbd = `qemu-nbd --fork --pid-file /tmp/twin.pid --persistent --shared=0 -f raw -x ${TWIN.name} -p ${TWIN.diskPort}`;
     await bench.shell(watcher, `truncate -s 64M /tmp/twin.raw && ${nbd} /tmp/twin.raw >/dev/null 2>&1`);
     await bench.shell(from, `virsh -q create ${define(TWIN, await addressOf(watcher))}`);
+    await bench.shell(from, fillScript(TWIN, memoryMib));
     const migrate = `virsh -q migrate --live --p2p ${TWIN.name} qemu+tcp://${await addressOf(to)}/system`;
     const bareMs = await silenceDuring(bench, watcher, TWIN, () => bench.shell(from, migrate));
     await bench.shell(to, `virsh -q destroy ${TWIN.name}`);
@@ -47,6 +51,16 @@ export function takeMove(memoryMib: number) {
     const values = { gap_ms: gapMs, bare_ms: bareMs, percent_of_bare: (100 * gapMs) / bareMs };
     return bench.sample(`from node-${from} to node-${to}`, values);
   };
+}
+
+/**
+ * Fills the memory that the guest does not use. Pages of zeros would take nine bytes each, so gigabytes of them would wait in
+ * the socket's buffer for the target while the guest is paused.
+ */
+function fillScript({ name }: Guest, memoryMib: number): string {
+  const memory = `"$(find "/proc/$(cat /run/libvirt/qemu/${name}.pid)/fd" -lname '/memfd:memory-backend*')"`;
+  const range = `bs=1M seek=${USED_MIB} count=${memoryMib - USED_MIB}`;
+  return `yes | dd of=${memory} ${range} iflag=fullblock conv=notrunc,nocreat status=none`;
 }
 
 /** Returns the longest time without an answer to a ping, which is sent every 10 ms. Throws if the guest was restarted. */
