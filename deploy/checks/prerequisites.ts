@@ -46,6 +46,7 @@ async function provide(needs: readonly Prerequisite[]): Promise<string | undefin
       browser: needs.includes("browser"),
       hosts: needs.includes("hosts"),
       trixie: needs.includes("trixie"),
+      database: needs.includes("database") && hasGuests,
       variants: needs.includes("variants"),
       emulated: needs.includes("emulated") && hasGuests,
       containers: needs.includes("containers"),

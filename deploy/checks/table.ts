@@ -18,6 +18,7 @@ export type Prerequisite =
   | "firmware"
   | "hosts"
   | "trixie"
+  | "database"
   | "variants"
   | "emulated"
   | "containers"
@@ -261,7 +262,7 @@ export const checks: readonly Check[] = [
     kind: "tests",
     name: "extended",
     suite: "on request",
-    needs: ["root", "programs", "machines", "hosts", "trixie", "browser", "ansible"],
+    needs: ["root", "programs", "machines", "hosts", "trixie", "database", "browser", "ansible"],
     description: "further tests on lab hosts and Debian hosts, for which CI has no time",
     timeoutMs: 180 * minuteMs,
   },

@@ -1,19 +1,18 @@
 /** The twins' guest: Debian 12 with PostgreSQL, which deploy/setup/steps/database-guest.sh builds. */
-import { copyFileSync, readFileSync, statSync } from "node:fs";
+import { copyFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { command } from "../../command.ts";
 import type { DebianHosts } from "../../debian/debian-hosts.ts";
 import { devicesXml, nbdDiskXml } from "../../guest/devices-xml.ts";
 import { BIOS_INTERRUPTS, FAST_BOOT, type Guest, guestOf, STORAGE_ADDRESS } from "../../guest/guests.ts";
-import { WRAP_QEMU } from "../../guest/image.ts";
 import { diskPath } from "../../guest/storage-host.ts";
-import { ASSETS, ROOT } from "../../paths.ts";
+import { ROOT } from "../../paths.ts";
 
 export const MANAGED = guestOf(1);
 export const TWIN = guestOf(2);
 
 const IMAGE = join(ROOT, ".toolchain/database-guest");
-const ROOT_DISK = join(IMAGE, "root.img");
+export const ROOT_DISK = join(IMAGE, "root.img");
 const BOOT_DIRECTORY = "/var/lib/libvirt/boot";
 
 /**
@@ -26,9 +25,12 @@ export function diskBytes(): number {
   return statSync(ROOT_DISK).size;
 }
 
-/** Writes the system to both guests' disks, and gives each host what it needs to boot them. */
-export async function installGuests({ hosts, network }: DebianHosts): Promise<void> {
-  for (const guest of [MANAGED, TWIN]) {
+/** Writes the system to the guests' disks, and gives each host what it needs to boot them. */
+export async function installGuests(
+  { hosts, network }: DebianHosts,
+  guests: readonly Guest[],
+): Promise<void> {
+  for (const guest of guests) {
     const disk = diskPath(network.record(), guest);
     await command(["dd", `if=${ROOT_DISK}`, `of=${disk}`, "bs=1M", "conv=sparse,notrunc"]);
   }
@@ -36,18 +38,17 @@ export async function installGuests({ hosts, network }: DebianHosts): Promise<vo
     for (const file of ["vmlinuz", "initrd"]) {
       copyFileSync(join(IMAGE, file), host.pathOf(join(BOOT_DIRECTORY, file)));
     }
-    await host.run(WRAP_QEMU, { input: readFileSync(join(ASSETS, "guest-emulator.sh")) });
   }
 }
 
-export function guestXml({ name, uuid, mac, address, diskPort }: Guest): string {
+export function guestXml({ name, uuid, mac, address, diskPort }: Guest, memoryMib = 256): string {
   const others = `    <serial type='pty'><log file='/var/log/libvirt/qemu/${name}-serial.log' append='on'/></serial>
     <channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>
 `;
   return `<domain type='qemu'>
   <name>${name}</name>
   <uuid>${uuid}</uuid>
-  <memory unit='MiB'>256</memory>
+  <memory unit='MiB'>${memoryMib}</memory>
   <vcpu>1</vcpu>
   <os>
     <type arch='x86_64' machine='pc'>hvm</type>

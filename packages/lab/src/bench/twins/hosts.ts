@@ -1,12 +1,16 @@
 /** Three stock Debian 12 hosts with two networks: management, by which they are named, and vmbr0 for guests and storage. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { commandAt } from "../../command.ts";
 import { VIP } from "../../configuration.ts";
 import type { DebianHost } from "../../debian/debian-host.ts";
 import type { DebianHosts } from "../../debian/debian-hosts.ts";
+import { WRAP_QEMU } from "../../guest/image.ts";
+import { ASSETS } from "../../paths.ts";
 import { installOnDebian, type Release } from "../../releases.ts";
 import { bridgeOf, ipBatch, removeLinks } from "../../switch.ts";
-import { installGuests } from "./guest.ts";
+import { installGuests, MANAGED, TWIN } from "./guest.ts";
 
 export type ClusterPlan = { release?: Release; token?: number; hasAddress: boolean };
 
@@ -38,10 +42,11 @@ export async function formCluster(
 ): Promise<void> {
   await ipBatch(bed.network.switchPid(), [`link add ${bridgeOf(1)} up type bridge`]);
   await commandAt(bed.network.clientPid(), ["sh", "-c", STEADY_RETRIES]);
-  await Promise.all([bed.follow("install"), installGuests(bed)]);
+  await Promise.all([bed.follow("install"), installGuests(bed, [MANAGED, TWIN])]);
   for (const host of bed.hosts) {
     await plugManagement(bed, host);
     await host.run(OWN_UUID);
+    await host.run(WRAP_QEMU, { input: readFileSync(join(ASSETS, "guest-emulator.sh")) });
   }
   if (release !== undefined) await installOnDebian(bed.hosts, release);
   const up = ["quorate up --yes", ...bed.hosts.map(managementAddress)];
