@@ -47,8 +47,7 @@ for unit in quorate quorate-witness; do
 done
 
 %preun
-[ "$1" = 0 ] || exit 0
-set -- remove
+if [ "$1" = 0 ]; then set -- remove; else set -- upgrade; fi
 @PRERM@
 systemctl --quiet disable quorate.service quorate-gates.service quorate-witness.service || true
 

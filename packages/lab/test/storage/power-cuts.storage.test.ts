@@ -2,6 +2,7 @@
 import { SEED, seriesLength } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import * as scenarios from "./power-cuts/scenarios.ts";
+import * as skippedFlushes from "./power-cuts/skipped-flushes.ts";
 import { cutLargeDisk, cutSmallDisk } from "./power-cuts/series.ts";
 
 const SERIES_TIMEOUT_MS = 4 * 3_600_000;
@@ -50,6 +51,29 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
     });
   });
 
+  describe.for(["ext4", "xfs"] as const)("that skips flushes on %s", (fileSystem) => {
+    it("keeps zeroes and discards through power cuts, and frees discarded space", async () => {
+      const { freedMib, lostOn } = await skippedFlushes.cutAfterZeroes(fileSystem);
+      expect(lostOn).toEqual([]);
+      expect(freedMib).toEqual([4, 4]);
+    });
+  });
+
+  it("flushes once for each write after an upgrade and a reboot, and as before after going back", async () => {
+    expect(await skippedFlushes.upgradeAndGoBack()).toEqual({
+      flushesOnce: {
+        released: false,
+        rebooted: true,
+        grown: true,
+        packageReplaced: false,
+        restarted: true,
+        wentBack: false,
+      },
+      hasResyncedFully: false,
+      leftovers: "",
+    });
+  });
+
   it("serves every write after the flush before the primary's stamp has failed", async () => {
     await expect(scenarios.failFlushBeforeStamp()).resolves.toBeUndefined();
   });
@@ -83,15 +107,17 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
   });
 
   it.for([
-    { name: "small", series: cutSmallDisk, sectorBytes: 512, cuts: seriesLength({ short: 8, long: 85 }) },
-    { name: "small", series: cutSmallDisk, sectorBytes: 4096, cuts: seriesLength({ short: 8, long: 85 }) },
-    { name: "large", series: cutLargeDisk, sectorBytes: 512, cuts: seriesLength({ short: 4, long: 30 }) },
+    ["small", "ext4", 512, seriesLength({ short: 8, long: 70 })],
+    ["small", "xfs", 512, seriesLength({ short: 4, long: 50 })],
+    ["small", "ext4", 4096, seriesLength({ short: 8, long: 50 })],
+    ["large", "ext4", 512, seriesLength({ short: 4, long: 30 })],
   ] as const)(
-    "that is $name, on sectors of $sectorBytes bytes, loses no write in $cuts power cuts",
+    "that is %s, on %s with sectors of %i bytes, loses no write in %i power cuts",
     { timeout: SERIES_TIMEOUT_MS },
-    async ({ series, sectorBytes, cuts }) => {
+    async ([size, fileSystem, sectorBytes, cuts]) => {
+      const series = size === "small" ? cutSmallDisk : cutLargeDisk;
       const checked: string[] = [];
-      await series(SEED, cuts, (more) => checked.push(...more), sectorBytes);
+      await series(SEED, cuts, (more) => checked.push(...more), { sectorBytes, fileSystem });
       expect(checked).toHaveLength(cuts);
     },
   );

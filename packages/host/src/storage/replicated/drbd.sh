@@ -10,10 +10,10 @@ umask 077
 # before its mark is removed: if its disk then failed, only the peer would get the writes, and the mark would be false.
 no_connect='s/cram-hmac-alg [^;]*;/cram-hmac-alg only-quorate-connects;/'
 
-# Usage: find_mapping ID VOLUME. Sets `mapping` to the name of the volume's metadata in the device mapper, and `mapped`
-# to its device. It fails if there is none.
+# Usage: find_mapping data|metadata VOLUME. Sets `mapping` to its name in the device mapper, and `mapped` to its device.
+# It fails if there is none.
 find_mapping() {
-  mapping=quorate-metadata-$1-$2
+  mapping=quorate-$1-$id-$2
   for entry in /sys/block/dm-*; do
     { read -r name <"$entry/dm/name"; } 2>/dev/null || continue
     [ "$name" != "$mapping" ] || { mapped=/dev/${entry##*/}; return 0; }
@@ -22,20 +22,39 @@ find_mapping() {
 }
 
 is_on_btrfs() { [ "$(stat --file-system -c %T "$1")" = btrfs ]; }
-is_synchronous() { [ -f "$run/$1.image" ] && lsattr -d "$(realpath "$run/$1.image")" 2>/dev/null | grep -q '^[^ ]*S'; }
+has_direct_io() {
+  loop=$(readlink "$run/$1.data")
+  [ -f "$run/$1.image" ] && grep -qs 1 "/sys/block/${loop#/dev/}/loop/dio"
+}
+# Before Linux 6.0, a loop device with direct I/O ignores the attribute S.
+can_be_synchronous() { has_direct_io "$1" && ! grep -q '^[0-5]\.' /proc/sys/kernel/osrelease; }
+is_synchronous() { can_be_synchronous "$1" && lsattr -d "$(realpath "$run/$1.image")" 2>/dev/null | grep -q '^[^ ]*S'; }
 
 # Linux's DRBD confirms its peer's writes as stable just before it flushes them, and the peer then forgets them. A file
 # with the attribute S completes a write only when that is stable. Block devices and ZFS have no such attribute, and a
 # loop device without direct I/O would flush after every 4 KiB. Usage: make_synchronous VOLUME
 make_synchronous() {
-  loop=$(readlink "$run/$1.data")
-  [ -f "$run/$1.image" ] && grep -qs 1 "/sys/block/${loop#/dev/}/loop/dio" && ! is_synchronous "$1" || return 0
+  can_be_synchronous "$1" && ! is_synchronous "$1" || return 0
+  # Somebody may have removed the attribute while flushes were skipped.
+  rm -f "$run/$1.stable"
+  ! find_mapping data "$1" || echo "write back" >"/sys/block/${mapped#/dev/}/queue/write_cache" || true
   image=$(realpath "$run/$1.image")
   # An older Quorate has given it direct I/O, which ends with the next boot.
   ! is_on_btrfs "$image" || return 0
   # The link lets `remove` find the file, also after a reboot.
   ln -sfn "$image" "$state/$1.synchronous" || true
   chattr +S "$image" 2>/dev/null || true
+}
+
+# A flush adds nothing to a synchronous write, but costs three more, because a loop device commits the file's times with
+# it. So the data's mapping declares that it has no cache. The file `stable` says that no earlier write is left in one,
+# and the package's prerm leaves `keep-flushes`. Usage: skip_flushes VOLUME
+skip_flushes() {
+  [ -e "$run/$1.stable" ] && [ ! -e "$runs/keep-flushes" ] && find_mapping data "$1" && is_synchronous "$1" || return 0
+  queue=/sys/block/${mapped#/dev/}/queue
+  # A later kernel may pass on requests to write zeroes: see `data_table`.
+  grep -qx 0 "$queue/write_zeroes_max_bytes" || return 0
+  echo "write through" >"$queue/write_cache" || true
 }
 
 # Stores for the next attach whether the peer's writes can wait in a cache here. Usage: note_cache VOLUME
@@ -52,14 +71,16 @@ exec 9>>"$runs/lock"
 if [ "$step" = take-over ]; then
   flock --exclusive 9
   echo "$owner" >"$runs/owner"
+  rm -f "$runs/keep-flushes"
   # An older Quorate may have attached or stamped a volume since this version last did.
   for link in "$runs"/*/*.meta; do
     file=${link#"$runs"/}
     id=${file%/*} volume=${file#*/} volume=${volume%.*}
     run=$runs/$id state=$states/$id
     [ -L "$link" ] || continue
-    [ ! -e "$state/$volume.ordered" ] || find_mapping "$id" "$volume" || { rm "$state/$volume.ordered"; sync "$state"; }
+    [ ! -e "$state/$volume.ordered" ] || find_mapping metadata "$volume" || { rm "$state/$volume.ordered"; sync "$state"; }
     [ ! -e "$run/stamp" ] || make_synchronous "$volume"
+    skip_flushes "$volume"
     # A full system disk must not keep the other steps from running.
     (note_cache "$volume") || true
   done
@@ -128,10 +149,11 @@ disconnect() {
 # Otherwise udev would activate a guest's volume group or RAID on the host, from the loop device below DRBD.
 hide_from_udev() {
   rules=/run/udev/rules.d/59-quorate-drbd.rules
-  [ ! -e "$rules" ] && [ -d /run/udev ] || return 0
+  # The rules of an older Quorate do not cover the data's mapping.
+  [ -d /run/udev ] && ! grep -qs quorate-data "$rules" || return 0
   mkdir -p /run/udev/rules.d
   ignore='ENV{UDEV_DISABLE_PERSISTENT_STORAGE_RULES_FLAG}="1", ENV{DM_UDEV_DISABLE_DISK_RULES_FLAG}="1", ENV{DM_UDEV_DISABLE_OTHER_RULES_FLAG}="1", OPTIONS+="nowatch"'
-  printf '%s\n' "KERNEL==\"loop[2345]?????\", $ignore" "ENV{DM_NAME}==\"quorate-metadata-*\", $ignore" >"$rules"
+  printf '%s\n' "KERNEL==\"loop[2345]?????\", $ignore" "ENV{DM_NAME}==\"quorate-data-*|quorate-metadata-*\", $ignore" >"$rules"
   udevadm control --reload
 }
 
@@ -161,12 +183,43 @@ metadata_table() {
   echo "8 $((sectors - 8)) linear /dev/$meta 8"
 }
 
+# The attribute S does not cover a request to write zeroes: ext4 ignores it, and XFS zeroes partial blocks in the page
+# cache. The target "delay" takes no such requests, so the kernel sends ordinary writes instead. It does take discards.
+# Usage: data_table VOLUME
+data_table() {
+  loop=$(readlink "$run/$1.data")
+  read -r sectors <"/sys/block/${loop#/dev/}/size"
+  echo "0 $sectors delay $loop 0 0"
+}
+
+# Only XFS, and ext4 with a journal, are known to complete a synchronous write or discard when it is stable.
+# Usage: needs_data_table VOLUME
+needs_data_table() {
+  can_be_synchronous "$1" || return 1
+  device=$(readlink "/sys/dev/block/$(stat -L -c %Hd:%Ld "$run/$1.image")") || return 1
+  [ -d "/sys/fs/xfs/${device##*/}" ] || grep -qsx '[0-9]*' "/sys/fs/ext4/${device##*/}/journal_task"
+}
+
 # Without this option, dmsetup would wait for udev, whose answer does not reach a container.
 mapper() { dmsetup --noudevsync "$@"; }
 
+# Adopts the loop device's size, and waits for the requests in flight. Unlike `dmsetup suspend`, it cannot be interrupted
+# with the device suspended. The lock keeps a size that was read before a grow from being loaded after it.
+# Usage: reload_data_table VOLUME
+reload_data_table() {
+  find_mapping data "$1" || return 0
+  (
+    flock 8
+    data_table "$1" | mapper reload "$mapping"
+    mapper resume --nolockfs "$mapping"
+  ) 8<"$run"
+}
+
 # Removes what an interrupted `attach_volume` has left. Usage: unmap VOLUME MINOR
 unmap() {
-  ! find_mapping "$id" "$1" || mapper remove --retry "$mapping" || ! find_mapping "$id" "$1"
+  for kind in data metadata; do
+    ! find_mapping "$kind" "$1" || mapper remove --retry "$mapping" || ! find_mapping "$kind" "$1"
+  done
   [ ! -e "/sys/block/loop$(($2 + 400000))/loop" ] || losetup --detach "/dev/loop$(($2 + 400000))"
 }
 
@@ -174,20 +227,29 @@ unmap() {
 # a new copy would lose the space that was reserved for it. Usage: allow_discards VOLUME MINOR
 allow_discards() { [ -b "$run/$1.image" ] || drbdsetup disk-options "$2" --rs-discard-granularity=262144; }
 
-# Usage: attach_volume VOLUME MINOR. The two added devices disappear when DRBD closes them, so an older Quorate, which
+# Usage: attach_volume VOLUME MINOR. The added devices disappear when DRBD closes them, so an older Quorate, which
 # does not know them, can still attach and remove the volume.
 attach_volume() {
   flusher=/dev/loop$(($2 + 400000))
   losetup --sizelimit 4096 "$flusher" "$run/$1.image"
   metadata_table "$1" "$2" | mapper create "quorate-metadata-$id-$1"
   losetup --detach "$flusher"
-  find_mapping "$id" "$1"
+  find_mapping metadata "$1"
   ln -sfn "$mapped" "$run/$1.mapped"
+  mappings=$mapping disk=$run/$1.data
+  rm -f "$run/$1.stable"
+  if needs_data_table "$1"; then
+    data_table "$1" | mapper create "quorate-data-$id-$1"
+    find_mapping data "$1"
+    mappings="$mappings $mapping" disk=$mapped
+  fi
+  ln -sfn "$disk" "$run/$1.disk"
   result=0
   : >"$run/$1.attached"
   adm attach "$resource/$1" || { result=$?; rm "$run/$1.attached"; }
-  rm "$run/$1.mapped"
-  mapper remove --deferred "$mapping"
+  rm "$run/$1.mapped" "$run/$1.disk"
+  # shellcheck disable=SC2086 # The list is split into arguments on purpose.
+  mapper remove --deferred $mappings
   [ "$result" = 0 ] || exit "$result"
   [ -e "$state/$1.ordered" ] || { : >"$state/$1.ordered"; sync "$state"; }
   [ "$is_consistent" = 0 ] || allow_discards "$1" "$2"
@@ -422,8 +484,12 @@ case $step in
       volume=$(basename "$link" .data)
       # The first resync is faster without this.
       make_synchronous "$volume"
+      # A write that began before that is not synchronous, so it must end before the last flush.
+      reload_data_table "$volume"
       flush_data "$volume" "$1"
       note_cache "$volume"
+      : >"$run/$volume.stable"
+      skip_flushes "$volume"
     done
     # On a primary whose I/O is suspended, a change of options could hang.
     is_primary || volumes | while read -r volume minor _; do allow_discards "$volume" "$minor" || true; done
@@ -484,7 +550,7 @@ case $step in
     configure
     rm -f "$run/two-primaries"
     # A volume that an older Quorate has attached would slow down the resync whenever the guest is busy.
-    find_mapping "$id" 0 || is_suspended ||
+    find_mapping metadata 0 || is_suspended ||
       volumes | while read -r _ minor _; do drbdsetup disk-options "$minor" --c-min-rate=0 || true; done
     adm connect "$@" "$resource"
     ;;
@@ -587,7 +653,10 @@ case $step in
     sync "$run/$1.image" "$state/$1.meta"
     [ "$(readlink "$run/$1.data")" = "$(readlink "$run/$1.image")" ] || losetup --set-capacity "$run/$1.data"
     losetup --set-capacity "$run/$1.meta"
-    if find_mapping "$id" "$1"; then
+    # A new table has a cache again.
+    reload_data_table "$1"
+    skip_flushes "$1"
+    if find_mapping metadata "$1"; then
       metadata_table "$1" "$(minor_of "$1")" | mapper reload "$mapping"
       mapper resume --nolockfs "$mapping"
     fi

@@ -35,7 +35,7 @@ export function resourceFile(record: Replication, settings: ResourceSettings): s
   const { hostname, tokenMs, resyncMibPerS, ownAddress, peerAddress, run, state } = settings;
   const volumes = record.disks.map(
     (_, volume) =>
-      `  volume ${volume} { device minor ${firstMinorOf(record) + volume}; disk "${run}/${volume}.data"; meta-disk "${run}/${volume}.mapped"; }`,
+      `  volume ${volume} { device minor ${firstMinorOf(record) + volume}; disk "${run}/${volume}.disk"; meta-disk "${run}/${volume}.mapped"; }`,
   );
   // A silent peer is pinged after a second, DRBD's shortest interval, and then has a token to answer.
   const pingTenths = clamp(Math.round(tokenMs / 100), 5, 300);

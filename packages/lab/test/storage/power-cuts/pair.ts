@@ -37,6 +37,8 @@ export interface PairPlan {
 export interface Writing {
   /** The share of writes after which the guest flushes. */
   readonly flushShare?: number;
+  /** The share of writes that zero or discard their block. */
+  readonly zeroShare?: number;
   readonly pauseMs?: number;
 }
 
@@ -133,10 +135,10 @@ export class PowerCutPair {
   }
 
   /** Lets the guest write until `stopWriting` or a power cut. */
-  write({ flushShare = 0, pauseMs = 0 }: Writing = {}): void {
+  write({ flushShare = 0, zeroShare = 0, pauseMs = 0 }: Writing = {}): void {
     if (this.#writer !== null || this.owner === undefined) return;
     const blocks = this.#blocks("write", (volume) => `/dev/quorate/${ID}-${volume}`);
-    const script = `${blocks} ${VM_USER} ${this.#nextNumber} ${flushShare} ${pauseMs / 1000} 2>&1; echo ended`;
+    const script = `${blocks} ${VM_USER} ${this.#nextNumber} ${flushShare} ${zeroShare} ${pauseMs / 1000} 2>&1; echo ended`;
     // The last numbers of a run may be written and never reported.
     this.#nextNumber += 1_000_000;
     const input = this.owner.host.follow(script, (line) => {

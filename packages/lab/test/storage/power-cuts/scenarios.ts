@@ -63,7 +63,8 @@ export async function cutAfterScatteredWrites(version: Version): Promise<void> {
   await pair.checkCopies();
 }
 
-async function hasResyncedFully({ host }: Member): Promise<boolean> {
+/** For a disk of 4 MiB. */
+export async function hasResyncedFully({ host }: Member): Promise<boolean> {
   return (await host.run("dmesg")).includes("will sync 4096 KB");
 }
 

@@ -1,7 +1,7 @@
 /** Power cuts at random moments. The seed fixes the choices, but not how far the hosts have come at each cut. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "@quorate/testing";
-import { PowerCutPair } from "./pair.ts";
+import { type PairPlan, PowerCutPair } from "./pair.ts";
 import { LARGE_DISK, shrinkActivityLog } from "./scenarios.ts";
 
 type Phase = "writes" | "resync" | "rebuild" | "grow";
@@ -9,6 +9,8 @@ const VICTIMS = ["primary", "secondary", "both"] as const;
 
 /** It is called after each check of both copies, with the cuts since the last. */
 type OnChecked = (cuts: readonly string[]) => void;
+
+type Disks = Required<Pick<PairPlan, "sectorBytes" | "fileSystem">>;
 
 class Series {
   readonly #pair: PowerCutPair;
@@ -35,8 +37,10 @@ class Series {
     const pair = this.#pair;
     const { cores } = pair;
     if (phase === "writes") {
-      pair.write({ flushShare: this.pick([0, 0, 0.01]) });
-      return pair.untilWritten(Math.ceil(this.#random() * 300));
+      pair.write({ flushShare: this.pick([0, 0, 0.01]), zeroShare: this.pick([0, 0.02, 0.2]) });
+      await pair.untilWritten(Math.ceil(this.#random() * 300));
+      if (this.pick([true, false])) await this.#endWithZeroes();
+      return;
     }
     if (phase === "grow") {
       // A failure shows again when the grow is completed.
@@ -45,7 +49,7 @@ class Series {
     }
     if (phase === "rebuild") pair.orderRebuild();
     // Each write of the guest makes the other host flush, which would hide a resync's unflushed blocks.
-    if (this.pick([true, false, false])) pair.write({ pauseMs: 100 });
+    if (this.pick([true, false, false])) pair.write({ zeroShare: this.pick([0, 0.5]), pauseMs: 100 });
     else await pair.stopWriting();
     const isResyncing = () => cores.members.some(({ reports }) => reports[0]?.state === "resyncing");
     // A rebuild is also cut while the copy is removed, created and attached.
@@ -82,6 +86,15 @@ class Series {
     this.#onChecked(this.#unchecked);
     this.#unchecked = [];
   }
+
+  /** A later write would commit the file system's journal, and so hide zeroes that were not stable. */
+  async #endWithZeroes(): Promise<void> {
+    const pair = this.#pair;
+    await pair.stopWriting();
+    pair.write({ zeroShare: 1 });
+    await pair.untilWritten(1);
+    await pair.stopWriting();
+  }
 }
 
 /** Cuts during writes, rebuilds and grows, and during the resyncs that follow those cuts. */
@@ -89,9 +102,9 @@ export async function cutSmallDisk(
   seed: number,
   cuts: number,
   onChecked: OnChecked,
-  sectorBytes: 512 | 4096,
+  disks: Disks,
 ): Promise<void> {
-  await using pair = await PowerCutPair.boot({ sizesMib: [16], strideBytes: 128 * 1024, sectorBytes });
+  await using pair = await PowerCutPair.boot({ sizesMib: [16], strideBytes: 128 * 1024, ...disks });
   const series = new Series(pair, seed, onChecked);
   pair.cores.resyncMibPerS = 8;
   await series.begin();
@@ -99,7 +112,7 @@ export async function cutSmallDisk(
     let phase = series.pick<Phase>(["writes", "writes", "rebuild", "grow"]);
     do {
       // A copy that is not synchronous needs an operator if it crashes as the source of a stopped VM's resync.
-      if (sectorBytes === 4096 && pair.owner === undefined) await pair.startAnywhere();
+      if (disks.sectorBytes === 4096 && pair.owner === undefined) await pair.startAnywhere();
       await series.enter(phase);
       await series.cut(phase);
       [phase, done] = ["resync", done + 1];
