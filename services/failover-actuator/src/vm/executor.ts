@@ -256,7 +256,8 @@ async function destroy(
   { vm, isGone, hasMoved }: VmStep & { kind: "destroy-copy" },
   deps: VmDeps,
 ): Promise<void> {
-  if (hasMoved === true) await deps.migrations.awaitEnd(vm);
+  // libvirt opens each image as it ends the source, and would hang in a mount that is left behind the closed gate.
+  if (hasMoved === true) await Promise.all([deps.migrations.awaitEnd(vm), deps.storage.abort(vm)]);
   const hasNoProcess =
     isGone === true || deps.toolSnapshots().isWaiting(vm) || (await deps.released().hasEnded(vm));
   await Promise.all([deps.hypervisor.destroy(vm, { isGone: hasNoProcess }), deps.storage.abort(vm)]);

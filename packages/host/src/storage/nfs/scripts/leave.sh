@@ -3,7 +3,7 @@
 # images read-only at the end of a live migration, and gets one for each. The target could not open them for writing
 # until the server has given up on this client, 90 s later.
 # Usage: leave DIRECTORY [USER]. USER is that of a QEMU which may not have exited yet.
-directory=$1 user=${2:-}
+directory=$1 user=${2:-} tries=0
 
 # Turns lines of mountinfo into their escaped paths, the innermost first.
 paths() { cut -d ' ' -f 5 | sed 's/\\/\\0/g' | sort -r; }
@@ -31,7 +31,11 @@ done
 
 grep -F " $directory/" /proc/self/mountinfo | paths | while read -r escaped; do
   path=$(printf %b "$escaped")
-  umount --internal-only --no-canonicalize "$path"
+  until umount --internal-only --no-canonicalize "$path"; do
+    # libvirt opens each image for a moment once QEMU has exited.
+    [ -n "$user" ] && [ $((tries += 1)) -lt 200 ] || exit 1
+    sleep 0.01
+  done
   # Removing a mount point also removes the copies of its mount in other mount namespaces.
   rmdir "$path" 2>/dev/null || true
 done
