@@ -1,5 +1,11 @@
 /** The phases of one host's reboot. Each compares the committed run with the cluster, so any master can continue. */
-import type { NodeId, PlannedMove, RebootRun, RebootStep } from "@quorate/contracts";
+import {
+  type NodeId,
+  type PlannedMove,
+  type RebootRun,
+  type RebootStep,
+  startLimitMs,
+} from "@quorate/contracts";
 import {
   clusterObstacle,
   copyObstacle,
@@ -118,11 +124,12 @@ function moveInProgress({ vms }: VmsView, phaseMs: number): Verdict | null {
 }
 
 function notUp({ vms }: VmsView): Wait | null {
-  // Its host limits a start by the VM's size.
-  const starting = vms.find(({ state }) => state === "starting");
-  if (starting !== undefined) return waitFor(`${starting.vm} is being started.`, "work");
   const first = vms.find(({ state }) => state === "down" || state === "booting");
-  return first === undefined ? null : waitFor(first.blocked ?? `${first.vm} is not ready yet.`, "startUp");
+  if (first === undefined) return null;
+  // Another limit would restart the timer, so it does not depend on which VM is waited for.
+  const startMs = startLimitMs(Math.max(...vms.map(({ memoryMib }) => memoryMib)));
+  const limitMs = LIMITS_MS.startUp * Math.ceil((2 * startMs) / LIMITS_MS.startUp);
+  return { waits: first.blocked ?? `${first.vm} is not ready yet.`, limitMs };
 }
 
 function drain(situation: Situation): Verdict {

@@ -29,7 +29,8 @@ export interface VmView {
   readonly vm: string;
   readonly node: NodeId | null;
   /** `down`: it should run and does not. */
-  readonly state: "up" | "starting" | "booting" | "moving" | "down" | "stopped";
+  readonly state: "up" | "booting" | "moving" | "down" | "stopped";
+  readonly memoryMib: number;
   readonly blocked: string | null;
   readonly isBackedUp: boolean;
   /** Its rules may be against its return to the host. */

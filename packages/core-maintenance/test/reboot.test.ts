@@ -86,6 +86,16 @@ describe("a rolling reboot", () => {
     },
   );
 
+  it.each([
+    [4, 10],
+    [256, 40],
+  ])("waits for the start of a VM of %i GiB for %i minutes", (gib, minutes) => {
+    const world = new World(1);
+    for (const vm of world.vms) vm.downWithMib = gib * 1024;
+    world.begin({ nodes: [2] });
+    expect(JSON.stringify(world.finish())).toContain(`after ${minutes} min`);
+  });
+
   it("leaves an administrator's drain alone", () => {
     const world = new World(1);
     const untilMs = 1e12;

@@ -29,6 +29,8 @@ interface Vm {
   node: NodeId;
   isMoving: boolean;
   isLocal?: boolean;
+  /** The memory of a VM that never comes up. */
+  downWithMib?: number;
   drainedFrom?: NodeId;
   failedAtMs?: number;
 }
@@ -245,12 +247,13 @@ export class World {
       leaving: this.vms
         .filter(({ node }) => node === to)
         .map(({ vm, isLocal }) => ({ vm, how: isLocal === true ? "stop" : "live", why: "" })),
-      vms: this.vms.map(({ vm, node, isMoving, failedAtMs }) => ({
+      vms: this.vms.map(({ vm, node, isMoving, failedAtMs, downWithMib }) => ({
         vm,
         node,
-        state: isMoving ? "moving" : "up",
+        state: isMoving ? "moving" : downWithMib === undefined ? "up" : "down",
         blocked: null,
         isBackedUp: false,
+        memoryMib: downWithMib ?? 1024,
         mayStayAway: false,
         moveFailure: failedAtMs === undefined ? null : { why: "refused", agoMs: this.#nowMs - failedAtMs },
       })),

@@ -112,6 +112,12 @@ describe("a guest that keeps pausing itself", () => {
     }
   };
 
+  const withGraceOfAMinute = () => {
+    const bench = running();
+    bench.state = { ...bench.state, config: { ...bench.state.config, shutdownGraceUs: 60_000_000 } };
+    return bench;
+  };
+
   it("is resumed at once the first time, and then with a back-off, which is reported", () => {
     const bench = running();
     const resumed = () => bench.kinds().filter((kind) => kind === "resume-copy").length;
@@ -166,9 +172,8 @@ describe("a guest that keeps pausing itself", () => {
   });
 
   it("is killed once it has failed to shut down for the whole grace period of the latest stop", () => {
-    const bench = running();
+    const bench = withGraceOfAMinute();
     const stop = { kind: "stop", vm: "a", placement: { term: 1, number: 10 } } as const;
-    const graceS = bench.state.config.shutdownGraceUs / 1_000_000;
     const isKilledWithin = (seconds: number) => {
       for (let each = 0; each < seconds && !bench.reasons.includes("VM_ENDED_HARD"); each += 1) {
         bench.copies = [{ vm: "a", state: "paused" }];
@@ -180,10 +185,27 @@ describe("a guest that keeps pausing itself", () => {
     bench.failing.add("shutdown-copy");
     for (const order of [stop, run(), stop]) {
       bench.assign([order]);
-      expect(isKilledWithin(graceS - 2)).toBe(false);
+      expect(isKilledWithin(58)).toBe(false);
     }
-    expect(isKilledWithin(15)).toBe(true);
+    expect(isKilledWithin(25)).toBe(true);
     expect(bench.copies).toEqual([]);
+  });
+
+  it("is asked to shut down if its storage has recovered while its host had no lease", () => {
+    const bench = withGraceOfAMinute();
+    const stop = { kind: "stop", vm: "a", placement: { term: 1, number: 10 } } as const;
+    relapse(bench, 9);
+    bench.copies = [{ vm: "a", state: "paused" }];
+    bench.input({ kind: "changed" });
+    bench.run(100_000);
+    bench.assign([stop]);
+    bench.run(100_000);
+    bench.run(120_000_000, "none");
+    bench.run(200_000);
+    bench.assign([stop]);
+    bench.run(2_000_000);
+    expect(bench.reasons).toContain("VM_SHUTTING_DOWN");
+    expect(bench.reasons).not.toContain("VM_ENDED_HARD");
   });
 
   it("is resumed at a steady pace and not reported while QEMU reconnects after its gate was closed", () => {

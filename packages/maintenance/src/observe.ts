@@ -109,6 +109,7 @@ export async function observeVms(
         vm: line.vm,
         node: line.node,
         state: stateOf(line),
+        memoryMib: line.memoryMib,
         blocked: line.blocked,
         isBackedUp: backedUp.has(line.vm),
         mayStayAway: line.rules?.failback === true || line.rules?.hosts?.includes(node) === false,
@@ -128,7 +129,6 @@ export async function observeVms(
 function stateOf({ wanted, state, movingTo, health }: VmLine): VmView["state"] {
   if (wanted !== "running") return "stopped";
   if (movingTo !== null) return "moving";
-  if (state === "starting") return state;
   if (!["running", "paused", "suspended", "crashed"].includes(state)) return "down";
   return health?.state === "booting" ? "booting" : "up";
 }

@@ -101,8 +101,8 @@ export interface VmFacts {
   hasToolStart?: boolean;
   /** How many times in a row QEMU was found to have paused the VM by itself, and when it last did. */
   relapses: { times: number; atUs: number; isExpected?: boolean } | null;
-  /** Since when such pauses have held up the present order to stop. */
-  stopStalledAtUs?: number | undefined;
+  /** Since when such pauses have held up the present order to stop, and when its grace period ends. */
+  stalledStop?: { sinceUs: number; untilUs: number } | undefined;
   /** The instance of this placement was paused for lack of space, and has since run only to try again. */
   full?: { disk: FullDisk; placement: PlacementName; sinceUs: number; lastAtUs: number } | undefined;
   /** Until this time QEMU may still be reconnecting to its storage, because the gate was closed while it ran. */

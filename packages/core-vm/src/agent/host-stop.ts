@@ -92,10 +92,12 @@ export function enforceDeadline(context: VmContext, { vm }: VmFacts): void {
 export function enforceGrace(context: VmContext, facts: VmFacts): boolean {
   const { vm, instance, relapses } = facts;
   const keepsPausing = relapses !== null && relapses.times >= 2 && relapses.isExpected !== true;
+  if (!keepsPausing) facts.stalledStop = undefined;
   if (!keepsPausing || instance?.state !== "paused" || instance.held === true) return false;
-  facts.stopStalledAtUs ??= context.nowUs;
-  if (waitsUntil(context, facts.stopStalledAtUs + graceUs(context))) return false;
-  const seconds = Math.round((context.nowUs - facts.stopStalledAtUs) / 1_000_000);
+  facts.stalledStop ??= { sinceUs: context.nowUs, untilUs: context.nowUs + graceUs(context) };
+  // Only a retry that fails after that time shows that the storage has not recovered meanwhile.
+  if (relapses.atUs < facts.stalledStop.untilUs && graceUs(context) > 0) return false;
+  const seconds = Math.round((context.nowUs - facts.stalledStop.sinceUs) / 1_000_000);
   const message = `${vm} has not shut down within ${seconds} s and is being killed, because disk errors keep pausing it.`;
   const reason = { code: "VM_ENDED_HARD" as const, message, facts: { seconds } };
   orderInterruption(context, instanceKey(vm), { kind: "destroy-copy", vm, reason });

@@ -89,7 +89,7 @@ function planVm(
   const order = orderWhileLeaving(context, facts, held.order);
   if (order === null) return;
   noteMark(facts, order);
-  if (order.kind !== "stop") facts.stopStalledAtUs = undefined;
+  if (order.kind !== "stop") facts.stalledStop = undefined;
   // Orders for a released placement are ignored. Any instance that has appeared since was started outside Quorate, and
   // the master decides whether to destroy it once it has been reported.
   if (order.kind !== "destroy" && isOver(facts, order.placement)) return;

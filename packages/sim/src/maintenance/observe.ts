@@ -87,6 +87,7 @@ export function observeVms(
       state: stateOf(vm),
       blocked: loop.master.blocked[vm]?.message ?? null,
       isBackedUp: false,
+      memoryMib: 0,
       mayStayAway: false,
       moveFailure: moveFailure ?? null,
     })),
