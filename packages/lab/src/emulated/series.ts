@@ -69,6 +69,7 @@ async function rowOf(vm: WriterVm, samples: readonly VmFailover[]) {
     .map(({ orderedMs, runningMs }) => runningMs - orderedMs);
   const summary = summarize(times);
   const figures = [times.length, vm.acknowledged.length, lost.length, late.length];
-  const cells = [vm.storage.name, ...figures, Math.min(...times), summary?.median, summary?.max].map(String);
+  const spread = summary ? [Math.min(...times), summary.median, summary.max] : ["-", "-", "-"];
+  const cells = [vm.storage.name, ...figures, ...spread].map(String);
   return { cells, isSafe: lost.length + late.length === 0 };
 }
