@@ -10,6 +10,8 @@ for word; do
       word="size=$((${size%%k*} + 8))k${size#*k}"
       ;;
     -m:*) word="$((word * 1024 + 8))k" ;;
+    # No guest writes to the DIMM of the migration benchmark.
+    -object:*'"memdimm'*) ;;
     -object:*'"memory-backend-ram"'* | -object:*'"memory-backend-memfd"'*)
       size=${word##*'"size":'}
       bytes=${size%%[!0-9]*}

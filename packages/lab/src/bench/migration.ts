@@ -11,8 +11,23 @@ const DIRECTORY = "/var/lib/quorate-guests";
 const [MANAGED, TWIN] = [guestOf(1), guestOf(2)];
 /** Such memory has small pages, which take longest to free, and the host can write to it. */
 const SHARED = "<memoryBacking><source type='memfd'/><access mode='shared'/></memoryBacking>";
-/** The guest's kernel uses no more than this. */
 const USED_MIB = 96;
+
+/**
+ * The rest of the memory is a DIMM, which the guest leaves alone. So it needs no workaround of guest-emulator.sh, with
+ * which QEMU would pause the guest for half a second for each GiB.
+ */
+function withMemory(xml: string, memoryMib: number): string {
+  const dimm = `<memory model='dimm'><target><size unit='MiB'>${memoryMib - USED_MIB}</size><node>0</node></target></memory>`;
+  return xml
+    .replace(
+      />\d+<\/memory>/,
+      `>${memoryMib}</memory><maxMemory slots='1' unit='MiB'>${2 * memoryMib}</maxMemory>${SHARED}`,
+    )
+    .replace("</cpu>", `<numa><cell cpus='0' memory='${USED_MIB}' unit='MiB'/></numa></cpu>`)
+    .replace("<cmdline>", "<cmdline>acpi_no_memhotplug ")
+    .replace("</devices>", `${dimm}</devices>`);
+}
 
 /** The two guests run in turn, so that the computer needs memory for only one migration. */
 export function takeMove(memoryMib: number) {
@@ -20,10 +35,7 @@ export function takeMove(memoryMib: number) {
     const master = await bench.master();
     const addressOf = async (host: number) => (await bench.shell(host, "hostname -I")).split(" ")[0] ?? "";
     const define = (guest: Guest, server: string) => {
-      const xml = domainXml(guest)
-        .replace(/>\d+<\/memory>/, `>${memoryMib}</memory>${SHARED}`)
-        .replace("<cmdline>", `<cmdline>mem=${USED_MIB}M `)
-        .replace(STORAGE_ADDRESS, server);
+      const xml = withMemory(domainXml(guest), memoryMib).replace(STORAGE_ADDRESS, server);
       writeFileSync(join(guestImageDirectory(bench.lab.record()), `${guest.name}.xml`), xml);
       return `${DIRECTORY}/${guest.name}.xml`;
     };
@@ -53,14 +65,11 @@ export function takeMove(memoryMib: number) {
   };
 }
 
-/**
- * Fills the memory that the guest does not use. Pages of zeros would take nine bytes each, so gigabytes of them would wait in
- * the socket's buffer for the target while the guest is paused.
- */
+/** Fills the DIMM, because QEMU does not copy pages of zeros. */
 function fillScript({ name }: Guest, memoryMib: number): string {
-  const memory = `"$(find "/proc/$(cat /run/libvirt/qemu/${name}.pid)/fd" -lname '/memfd:memory-backend*')"`;
-  const range = `bs=1M seek=${USED_MIB} count=${memoryMib - USED_MIB}`;
-  return `yes | dd of=${memory} ${range} iflag=fullblock conv=notrunc,nocreat status=none`;
+  const files = `"/proc/$(cat /run/libvirt/qemu/${name}.pid)/fd"`;
+  const dimm = `"$(find -L ${files} -maxdepth 1 -size ${memoryMib - USED_MIB}M)"`;
+  return `yes | dd of=${dimm} bs=1M count=${memoryMib - USED_MIB} iflag=fullblock conv=notrunc,nocreat status=none`;
 }
 
 /** Returns the longest time without an answer to a ping, which is sent every 10 ms. Throws if the guest was restarted. */
