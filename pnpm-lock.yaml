@@ -173,6 +173,9 @@ importers:
       '@fastify/swagger':
         specifier: 9.9.5
         version: 9.9.5
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
       '@seriousme/openapi-schema-validator':
         specifier: 2.11.0
         version: 2.11.0

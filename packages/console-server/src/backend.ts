@@ -2,8 +2,10 @@ import type { Reason } from "@quorate/contracts";
 import { locateNode } from "@quorate/queries";
 import { AccessTokens } from "./access-tokens.ts";
 import { Commands } from "./commands.ts";
+import { CookieSigner } from "./cookie-signer.ts";
 import { ClusterPoller } from "./poller.ts";
 import { Queries } from "./queries.ts";
+import { RunningConfig } from "./running-config.ts";
 import { Screens } from "./screen/screens.ts";
 import { Sessions } from "./sessions.ts";
 import { Streams } from "./streams.ts";
@@ -42,13 +44,15 @@ declare module "fastify" {
 export function createBackend(deps: ConsoleDeps): Backend {
   const where = locateNode(deps);
   const poller = new ClusterPoller(deps);
-  const tokens = new AccessTokens(deps.stateDir);
+  const config = new RunningConfig(deps.stateDir);
+  const tokens = new AccessTokens(config);
+  const signer = new CookieSigner(config, deps.authkeyFile, where.nodeId);
   return {
     commands: new Commands(deps),
     poller,
     queries: new Queries(deps, poller),
     screens: new Screens(),
-    sessions: new Sessions({ ...deps, tokens, cluster: where.clusterName }),
+    sessions: new Sessions({ runDir: deps.runDir, tokens, signer, cluster: where.clusterName }),
     streams: new Streams(poller, where),
     tokens,
     record: deps.record,

@@ -1,13 +1,13 @@
-import { createHmac, timingSafeEqual } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { createHmac } from "node:crypto";
 import { type Session, SessionSchema, consumeLogin } from "@quorate/queries";
 import { QuorateError } from "@quorate/contracts";
 import type { AccessTokens } from "./access-tokens.ts";
+import type { CookieSigner } from "./cookie-signer.ts";
 
 interface Deps {
   runDir: string;
   tokens: AccessTokens;
-  authkeyFile: string;
+  signer: CookieSigner;
   cluster: string;
 }
 
@@ -15,21 +15,18 @@ const VALID_MS = 12 * 3_600_000;
 const MAX_FAILED_LOGINS = 10;
 const FAILED_LOGIN_WINDOW_MS = 60_000;
 
-/**
- * Login sessions. A session is a cookie signed with a key that all nodes share, so the server stores nothing. It is
- * valid on every node and across restarts, and changing the cluster's keys invalidates it.
- */
+/** Login sessions. A session is a signed cookie, so it is valid on every node and across restarts. */
 export class Sessions {
   readonly #runDir: string;
   readonly #tokens: AccessTokens;
-  readonly #authkeyFile: string;
+  readonly #signer: CookieSigner;
   readonly #cookie: string;
   #failedAtMs: number[] = [];
 
-  constructor({ runDir, tokens, authkeyFile, cluster }: Deps) {
+  constructor({ runDir, tokens, signer, cluster }: Deps) {
     this.#runDir = runDir;
     this.#tokens = tokens;
-    this.#authkeyFile = authkeyFile;
+    this.#signer = signer;
     // Browsers share cookies between all ports of a host. A name per cluster keeps tunnels to two clusters from logging
     // each other out.
     this.#cookie = `quorate-${createHmac("sha256", "cookie").update(cluster).digest("hex").slice(0, 12)}`;
@@ -50,7 +47,7 @@ export class Sessions {
     }
     const session: Session = { ...user, untilMs: now + VALID_MS };
     const body = Buffer.from(JSON.stringify(session)).toString("base64url");
-    return { session, cookie: this.#setCookie(`${body}.${this.#sign(body)}`, VALID_MS / 1000) };
+    return { session, cookie: this.#setCookie(this.#signer.sign(body), VALID_MS / 1000) };
   }
 
   /** Returns the Set-Cookie value that deletes the session. */
@@ -65,10 +62,8 @@ export class Sessions {
       ?.split("; ")
       .find((each) => each.startsWith(start))
       ?.slice(start.length);
-    const [body = "", signature = ""] = value?.split(".") ?? [];
-    if (body === "") return null;
-    const [given, expected] = [Buffer.from(signature), Buffer.from(this.#sign(body))];
-    if (given.length !== expected.length || !timingSafeEqual(given, expected)) return null;
+    const body = value === undefined ? null : this.#signer.open(value);
+    if (body === null) return null;
     const session = SessionSchema.parse(JSON.parse(Buffer.from(body, "base64url").toString()));
     const { token, untilMs } = session;
     const isRevoked = token !== null && this.#tokens.withFingerprint(token) === null;
@@ -81,11 +76,6 @@ export class Sessions {
     if (by !== null) return { by, role: "operator", token: null };
     const known = this.#tokens.withSecret(secret);
     return known === null ? null : { by: known.name, role: known.role, token: known.fingerprint };
-  }
-
-  #sign(body: string): string {
-    const key = createHmac("sha256", readFileSync(this.#authkeyFile)).update("console session").digest();
-    return createHmac("sha256", key).update(body).digest("base64url");
   }
 
   #setCookie(value: string, seconds: number): string {

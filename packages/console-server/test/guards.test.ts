@@ -7,6 +7,7 @@ import { AccessTokens } from "../src/access-tokens.ts";
 import { createApp } from "../src/app.ts";
 import type { Backend } from "../src/backend.ts";
 import { callerOf } from "../src/guards.ts";
+import { RunningConfig } from "../src/running-config.ts";
 
 const CONFIGURATION = `totem {
 version: 2
@@ -38,7 +39,7 @@ it.each([
   onTestFinished(() => rmSync(stateDir, { recursive: true }));
   mkdirSync(join(stateDir, "config"));
   writeFileSync(join(stateDir, "config", "running.conf"), CONFIGURATION);
-  const app = createApp().decorate("backend", { tokens: new AccessTokens(stateDir) } as Backend);
+  const app = createApp().decorate("backend", { tokens: new AccessTokens(new RunningConfig(stateDir)) } as Backend);
   app.get("/", callerOf);
   const headers = {
     authorization: "Bearer secret",

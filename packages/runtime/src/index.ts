@@ -35,6 +35,8 @@ export { KEY_FILES } from "./pki/key-files.ts";
 export {
   type HostKey,
   isHostKey,
+  isSignedByHost,
+  signAsHost,
   keyTableDigest,
   makeHostKey,
   readHostKeys,

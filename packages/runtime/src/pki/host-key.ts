@@ -11,6 +11,8 @@ import {
   generateKeyPairSync,
   hkdfSync,
   type KeyObject,
+  sign,
+  verify,
 } from "node:crypto";
 import { mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -113,6 +115,16 @@ export function sharedSecret(own: HostKey, other: string): Buffer | null {
   const secret = diffieHellman({ privateKey: createPrivateKey(own.pem), publicKey });
   const both = [own.name, other].sort().join(" ");
   return Buffer.from(hkdfSync("sha256", secret, "", `quorate hosts ${both}`, 128));
+}
+
+/** The text must begin with its purpose, because the same key signs for TLS. */
+export function signAsHost(own: HostKey, text: string): Buffer {
+  return sign("sha256", Buffer.from(text), own.pem);
+}
+
+export function isSignedByHost(name: string, text: string, signature: Buffer): boolean {
+  const publicKey = publicKeyOf(name);
+  return publicKey !== null && verify("sha256", Buffer.from(text), publicKey, signature);
 }
 
 /** Returns a short digest of the node list's keys. It is equal on all nodes that know the same keys for every node. */
