@@ -1,10 +1,7 @@
 /** Turns errors into HTTP responses, in the format of the commands' `--json`. */
-import { DEFINITION_LIMIT_BYTES, EXIT_CODES, QuorateError } from "@quorate/contracts";
+import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { failureJson } from "@quorate/queries";
 import type { FastifyError, FastifyReply, FastifyRequest, FastifySchemaValidationError } from "fastify";
-
-/** This fits a VM's definition even if JSON escapes each of its characters as two. */
-export const BODY_BYTES_LIMIT = 2 * DEFINITION_LIMIT_BYTES + 1024;
 
 /** A bearer token that is not accepted. Unlike a missing login, it is answered with 401, as RFC 6750 asks. */
 export class TokenRefused extends QuorateError {
@@ -15,7 +12,7 @@ export class TokenRefused extends QuorateError {
 
 export function sendError(
   error: FastifyError | QuorateError,
-  _request: FastifyRequest,
+  request: FastifyRequest,
   reply: FastifyReply,
 ): void {
   if (error instanceof TokenRefused) {
@@ -28,7 +25,7 @@ export function sendError(
   // Fastify itself rejects a body that is too large or is not JSON.
   const hint =
     statusCode === 413
-      ? `A request may have ${BODY_BYTES_LIMIT} bytes at most.`
+      ? `This request may have ${request.routeOptions.bodyLimit} bytes at most.`
       : "Send a smaller request, as JSON.";
   void reply.code(statusCode).send(failureJson(new QuorateError("USAGE", error.message, hint)));
 }

@@ -1,7 +1,8 @@
-/** The hooks that decide who may use a route. They run before validation, so a stranger learns nothing from it. */
+/** The hooks that decide who may use a route. They run before the body is read and validated, so a stranger costs no memory and learns nothing. */
 import { TLSSocket } from "node:tls";
 import { QuorateError } from "@quorate/contracts";
 import { failureJson, type Session } from "@quorate/queries";
+import { AUTHENTICATED_EVENT } from "@quorate/runtime";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { TokenRefused } from "./errors.ts";
 
@@ -85,7 +86,7 @@ export function callerOf(request: FastifyRequest): Pick<Session, "by" | "role"> 
   const secret = bearerOf(request);
   if (secret === null) {
     const session = sessions.read(request.headers.cookie);
-    if (session !== null) return session;
+    if (session !== null) return admitted(request, session);
     const hint =
       "Run `quorate console` on the host, and open the link that it prints. A program sends the header Authorization: Bearer TOKEN.";
     throw new QuorateError("LOGIN_REFUSED", "You are not logged in.", hint);
@@ -96,11 +97,16 @@ export function callerOf(request: FastifyRequest): Pick<Session, "by" | "role"> 
     throw new TokenRefused("A token is accepted only over TLS or loopback.", hint);
   }
   const token = tokens.withSecret(secret);
-  if (token !== null) return { by: token.name, role: token.role };
+  if (token !== null) return admitted(request, { by: token.name, role: token.role });
   throw new TokenRefused(
     "This token is unknown, or was revoked.",
     "See: quorate token list, quorate token create NAME",
   );
+}
+
+function admitted<Caller>({ socket }: FastifyRequest, caller: Caller): Caller {
+  socket.emit(AUTHENTICATED_EVENT);
+  return caller;
 }
 
 /** Returns null if the request has no bearer token. Other schemes belong to a proxy in front of the console. */

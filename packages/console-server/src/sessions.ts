@@ -12,8 +12,6 @@ interface Deps {
 }
 
 const VALID_MS = 12 * 3_600_000;
-const MAX_FAILED_LOGINS = 10;
-const FAILED_LOGIN_WINDOW_MS = 60_000;
 
 /** Login sessions. A session is a signed cookie, so it is valid on every node and across restarts. */
 export class Sessions {
@@ -21,7 +19,6 @@ export class Sessions {
   readonly #tokens: AccessTokens;
   readonly #signer: CookieSigner;
   readonly #cookie: string;
-  #failedAtMs: number[] = [];
 
   constructor({ runDir, tokens, signer, cluster }: Deps) {
     this.#runDir = runDir;
@@ -32,20 +29,14 @@ export class Sessions {
     this.#cookie = `quorate-${createHmac("sha256", "cookie").update(cluster).digest("hex").slice(0, 12)}`;
   }
 
-  /** Throws QuorateError LOGIN_REFUSED. */
+  /** Throws QuorateError LOGIN_REFUSED. Failures are not limited: no secret can be guessed, and a limit would lock users out. */
   login(secret: string): { session: Session; cookie: string } {
-    const now = Date.now();
-    this.#failedAtMs = this.#failedAtMs.filter((atMs) => atMs > now - FAILED_LOGIN_WINDOW_MS);
-    if (this.#failedAtMs.length >= MAX_FAILED_LOGINS) {
-      throw new QuorateError("LOGIN_REFUSED", "Too many failed logins.", "Try again in a minute.");
-    }
     const user = this.#authenticate(secret);
     if (user === null) {
-      this.#failedAtMs.push(now);
       const hint = "Run `quorate console` on the host, and open the link that it prints.";
       throw new QuorateError("LOGIN_REFUSED", "This link was used already, or has expired.", hint);
     }
-    const session: Session = { ...user, untilMs: now + VALID_MS };
+    const session: Session = { ...user, untilMs: Date.now() + VALID_MS };
     const body = Buffer.from(JSON.stringify(session)).toString("base64url");
     return { session, cookie: this.#setCookie(this.#signer.sign(body), VALID_MS / 1000) };
   }

@@ -39,7 +39,9 @@ it.each([
   onTestFinished(() => rmSync(stateDir, { recursive: true }));
   mkdirSync(join(stateDir, "config"));
   writeFileSync(join(stateDir, "config", "running.conf"), CONFIGURATION);
-  const app = createApp().decorate("backend", { tokens: new AccessTokens(new RunningConfig(stateDir)) } as Backend);
+  const app = createApp().decorate("backend", {
+    tokens: new AccessTokens(new RunningConfig(stateDir)),
+  } as Backend);
   app.get("/", callerOf);
   const headers = {
     authorization: "Bearer secret",

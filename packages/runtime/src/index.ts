@@ -103,3 +103,4 @@ export { hostAddresses } from "./host-addresses.ts";
 export { checkClusterKeys, createClusterKeys, newClusterKeys } from "./pki/cluster-keys.ts";
 export { commandText, issuer, issuerForEach, person, withCommandLine } from "./process/command-issuer.ts";
 export { canOthersChange } from "./process/program-path.ts";
+export { AUTHENTICATED_EVENT, limitStrangers } from "./telemetry/connection-limits.ts";

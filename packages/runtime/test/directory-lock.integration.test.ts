@@ -1,4 +1,6 @@
-import { rmSync } from "node:fs";
+import { once } from "node:events";
+import { rmSync, statSync } from "node:fs";
+import { connect } from "node:net";
 import { temporaryDirectory } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { lockDirectory } from "../src/storage/directory-lock.ts";
@@ -14,4 +16,13 @@ test("a directory can be locked only once at a time, under any path", async () =
   } finally {
     rmSync(directory, { recursive: true });
   }
+});
+
+test("a lock keeps no connection open", async () => {
+  const directory = temporaryDirectory();
+  const lock = await lockDirectory(directory);
+  const { dev, ino } = statSync(directory);
+  const [hadError] = await once(connect(`\0quorate-folder-${dev}-${ino}`).resume(), "close");
+  lock.release();
+  expect(hadError).toBe(false);
 });

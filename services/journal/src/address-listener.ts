@@ -1,6 +1,6 @@
 import { Server } from "node:https";
 import { networkInterfaces } from "node:os";
-import { httpServer, type Logger, readConsoleEndpoints } from "@quorate/runtime";
+import { httpServer, limitStrangers, type Logger, readConsoleEndpoints } from "@quorate/runtime";
 import type { FastifyInstance } from "fastify";
 import { AddressCertificate, type KeyPair } from "./address-certificate.ts";
 import type { ConsoleLoader } from "./console-loader.ts";
@@ -68,6 +68,7 @@ export class AddressListener {
     const [host = "", port] = endpoint.split(" ");
     try {
       const server = await httpServer(pair);
+      limitStrangers(server.server);
       this.#console.mount(server, "address");
       await server.listen({ host, port: Number(port) });
       this.#servers.set(endpoint, server);

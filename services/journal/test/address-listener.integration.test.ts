@@ -1,4 +1,6 @@
+import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createConnection } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
@@ -92,4 +94,21 @@ it("presents the operator's certificate once both files match, and each renewal,
   rmSync(join(directory, "console.crt"));
   rmSync(join(directory, "console.key"));
   await expect.poll(signerNow, POLL_OPTIONS).toBe("cluster authority");
+});
+
+it("drops only the flooding address's connections at ten times its limit", { timeout: 60_000 }, async () => {
+  const open = async (localAddress: string) => {
+    const socket = createConnection({ host: ADDRESS, port, localAddress }).on("error", () => {});
+    await once(socket.resume(), "connect");
+    return socket;
+  };
+  const slowUser = await open("127.0.0.2");
+  const flood = [];
+  for (let count = 0; count < 1280; count += 1) flood.push(await open("127.0.0.3"));
+  expect(await signer()).toBe("cluster authority");
+  expect(slowUser.closed).toBe(false);
+  expect(flood.filter(({ closed }) => !closed).length).toBeLessThan(128);
+  // No client may take for ever over its handshake.
+  await once(slowUser, "close");
+  for (const socket of flood) socket.destroy();
 });

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Decision, JOURNAL_FILE, type Reason } from "@quorate/contracts";
@@ -408,14 +409,36 @@ describe("the console of a node whose other services are down", () => {
     expect((await read("Bearer wall")).code).toBe(200);
   });
 
-  it("limits the rate of failed logins", async () => {
-    const tries: string[] = [];
-    for (let count = 0; count < 12; count += 1) {
-      tries.push((await post("/api/v1/session", { secret: String(count) })).text);
-    }
-    expect([tries.at(0), tries.at(-1)]).toEqual([
-      expect.stringContaining("used already"),
-      expect.stringContaining("Too many"),
-    ]);
+  it("accepts a valid login after any number of wrong ones", async () => {
+    for (let count = 0; count < 100; count += 1)
+      expect((await post("/api/v1/session", { secret: String(count) })).code).toBe(403);
+    expect((await post("/api/v1/session", { secret: "wall" })).code).toBe(200);
+  });
+
+  it.each([
+    ["session", 413],
+    ["actions", 403],
+    ["nothing", 403],
+  ])("does not wait for a stranger's large body for %s", async (path, code) => {
+    const headers = { "content-type": "application/json", "content-length": "100000", connection: "close" };
+    expect((await answer(`/api/v1/${path}`, headers, "POST", "{", network.port)).code).toBe(code);
+  });
+
+  it("keeps the connection of a user who has logged in, and admits another, during a flood", async () => {
+    const bearer = { authorization: "Bearer wall" };
+    const stream = (await ask("/api/v1/stream", bearer, "GET", "", network.port)).resume();
+    const flood = Array.from({ length: 200 }, () => connect(network.port, "127.0.0.1").on("error", () => {}));
+    await expect
+      .poll(() => flood.filter((socket) => !socket.resume().closed).length)
+      .toBeLessThanOrEqual(128);
+    const { code } = await answer(
+      "/api/v1/status",
+      { ...bearer, connection: "close" },
+      "GET",
+      "",
+      network.port,
+    );
+    expect([code, stream.closed]).toEqual([200, false]);
+    for (const socket of [stream, ...flood]) socket.destroy();
   });
 });

@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import { PassThrough } from "node:stream";
-import { EXIT_CODES, issuerOf } from "@quorate/contracts";
+import { DEFINITION_LIMIT_BYTES, EXIT_CODES, issuerOf } from "@quorate/contracts";
 import {
   type Action,
   type ActionPreview,
@@ -22,6 +22,9 @@ import { refusal, REFUSALS, responses } from "./responses.ts";
 /** The streaming format, with one JSON object per line: the command's output, and at its end the exit code. */
 const NDJSON = "application/x-ndjson";
 const OutputLineSchema = z.union([z.object({ text: z.string() }), z.object({ exitCode: z.int() })]);
+
+/** This fits a VM's definition even if JSON escapes each of its characters as two. */
+const ACTION_BYTES_LIMIT = 2 * DEFINITION_LIMIT_BYTES + 1024;
 
 const TOO_MANY = refusal("Too many requests at once; try again later.");
 const NamedActionSchema = ActionSchema.meta({ id: "Action", type: "object" });
@@ -60,7 +63,8 @@ export const actionRoutes: FastifyPluginAsyncZod = async (app) => {
         429: TOO_MANY,
       },
     },
-    preValidation: [requireSameOrigin, requireOperator],
+    onRequest: [requireSameOrigin, requireOperator],
+    bodyLimit: ACTION_BYTES_LIMIT,
     handler: (request, reply) => runAction(request.body, request, reply),
   });
 };

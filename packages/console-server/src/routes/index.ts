@@ -21,7 +21,7 @@ export const consoleRoutes: FastifyPluginAsync = async (app) => {
 };
 
 const guardedRoutes: FastifyPluginAsync = async (app) => {
-  app.addHook("preValidation", requireReader);
+  app.addHook("onRequest", requireReader);
   // This plugin's own handler makes an unknown path of the API need a login too.
   app.setNotFoundHandler(rejectUnknownRoute);
   await app.register(queryRoutes);

@@ -9,7 +9,8 @@ import { QuorateError } from "@quorate/contracts";
  */
 export async function lockDirectory(path: string): Promise<{ release(): void }> {
   const { dev, ino } = statSync(path);
-  const server = createServer();
+  // Any user can connect, and must not use up this process's file descriptors.
+  const server = createServer((socket) => socket.destroy());
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error: NodeJS.ErrnoException) => {
       if (error.code !== "EADDRINUSE") {

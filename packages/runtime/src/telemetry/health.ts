@@ -6,6 +6,7 @@ import { HEALTH_PORTS, type ServiceName } from "@quorate/contracts";
 import type { FastifyInstance } from "fastify";
 import { DEFAULT_HEALTH_BASE, type ServiceContext } from "../process/service-context.ts";
 import { QUORATE_VERSION } from "../version.ts";
+import { limitStrangers } from "./connection-limits.ts";
 import { httpServer, pause } from "./http-server.ts";
 import { Metrics } from "./metrics.ts";
 
@@ -42,8 +43,6 @@ const DELAY_MS = 500;
 const RETRY_MS = 2000;
 /** A client that leaks connections must not use up the file descriptors that the service needs for its work. */
 const CONNECTION_LIMIT = 16;
-/** A port with further routes serves browsers, which keep several connections open. */
-const EXTENDED_CONNECTION_LIMIT = 512;
 /** However many scrapes arrive, the metrics are collected at most once in this time. */
 const METRICS_MAX_AGE_MS = 100;
 
@@ -94,7 +93,7 @@ async function healthServer(service: ServiceName, options: HealthOptions): Promi
   const { metrics, readiness, extend } = options;
   const server = await httpServer();
   if (extend === undefined) limitClients(server.server);
-  else server.server.maxConnections = EXTENDED_CONNECTION_LIMIT;
+  else limitStrangers(server.server);
   let scrape = { atMs: -Infinity, text: "" };
   server.get("/livez", () => ({ ok: true, message: "the loop answers" }));
   server.get("/readyz", (_request, reply) => {

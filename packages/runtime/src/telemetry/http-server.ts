@@ -17,6 +17,10 @@ const NODE_MODULES = ["node:http", "node:https", "node:http2", "node:cluster"];
 /** This is about as long as a step, so that loading takes at most half of the process's time. */
 const PAUSE_MS = 20;
 
+/** How long a client may take to send. An answer, such as a stream, may take any time. */
+const HEADERS_MS = 10_000;
+const REQUEST_MS = 30_000;
+
 let loaded: Fastify | undefined;
 
 /** Lets the timers and messages that became due during a step run before the next one. */
@@ -49,10 +53,13 @@ export async function httpServer(
   pair: { key: Buffer; cert: Buffer } | null = null,
 ): Promise<FastifyInstance> {
   const { fastify } = await loadFastify();
+  const timeouts = { headersTimeout: HEADERS_MS, connectionsCheckingInterval: 1000 };
   return fastify({
     logger: false,
     forceCloseConnections: true,
-    https: pair === null ? null : { ...pair },
+    requestTimeout: REQUEST_MS,
+    https: pair === null ? null : { ...pair, ...timeouts, handshakeTimeout: HEADERS_MS },
+    ...{ http: timeouts },
     schemaController: { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } },
   });
 }

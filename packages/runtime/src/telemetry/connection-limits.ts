@@ -1,0 +1,39 @@
+/** Bounds the connections of a server that anybody may reach, without letting a flood lock its users out. */
+import type { IncomingMessage, Server } from "node:http";
+import type { Socket } from "node:net";
+
+/** A handler emits this on a request's socket once it knows the caller. */
+export const AUTHENTICATED_EVENT = "quorate-authenticated";
+
+const CONNECTION_LIMIT = 512;
+const STRANGER_LIMIT = 128;
+
+/** With TLS a request has another socket object than its connection, so they are matched by their peer. */
+const peerOf = ({ remoteAddress, remotePort }: Socket) => `${remoteAddress} ${remotePort}`;
+
+/** The server must handle upgrades to WebSockets. */
+export function limitStrangers(server: Server): void {
+  /** The oldest comes first. */
+  const strangers = new Map<string, Socket>();
+  server.maxConnections = CONNECTION_LIMIT;
+  server.on("connection", (socket: Socket) => {
+    // The client has already reset the connection.
+    if (socket.remoteAddress === undefined) return void socket.destroy();
+    const peer = peerOf(socket);
+    strangers.set(peer, socket);
+    socket.once("close", () => strangers.get(peer) === socket && strangers.delete(peer));
+    if (strangers.size <= STRANGER_LIMIT) return;
+    const byAddress = Map.groupBy(strangers.keys(), (each) => each.slice(0, each.indexOf(" ")));
+    const [oldest = peer] = [...byAddress.values()].reduce((most, each) =>
+      each.length > most.length ? each : most,
+    );
+    strangers.get(oldest)?.destroy();
+    strangers.delete(oldest);
+  });
+  const watch = ({ socket }: IncomingMessage) => {
+    if (socket.listenerCount(AUTHENTICATED_EVENT) === 0)
+      socket.once(AUTHENTICATED_EVENT, () => strangers.delete(peerOf(socket)));
+  };
+  server.prependListener("request", watch);
+  server.prependListener("upgrade", watch);
+}
