@@ -189,6 +189,7 @@ export function choicesForVm(line: VmLine, status: Status, hosts: HostNames): Ch
     ...(runs && line.isCrashLoop === true
       ? [{ title: "Try it again", action: { action: "vm.start", vm }, fields: [] }]
       : []),
+    ...(runs ? [{ title: "Restart it", action: { action: "vm.restart", vm }, fields: [] }] : []),
     runs
       ? { title: "Shut it down", action: { action: "vm.stop", vm }, fields: [] }
       : { title: "Start it", action: { action: "vm.start", vm }, fields: [] },

@@ -76,6 +76,11 @@ function previewDetails(action: Action, inputs: PreviewInputs): PartialPreview {
         effects: [`${action.vm} is shut down, and stays off until it is started here.`],
         obstacles: [],
       };
+    case "vm.restart":
+      return {
+        effects: [`${action.vm} is shut down, and starts again with its current definition.`],
+        obstacles: vm?.wanted === "stopped" ? [`${action.vm} is stopped.`] : [],
+      };
     case "vm.forget":
       return {
         effects: [

@@ -25,6 +25,7 @@ export const ActionSchema = z.discriminatedUnion("action", [
   }),
   z.strictObject({ action: z.literal("vm.start"), vm: Vm }),
   z.strictObject({ action: z.literal("vm.stop"), vm: Vm }),
+  z.strictObject({ action: z.literal("vm.restart"), vm: Vm }),
   z.strictObject({ action: z.literal("vm.forget"), vm: Vm }),
   z.strictObject({ action: z.literal("vm.move"), vm: Vm, node: NodeField }),
   z
@@ -118,6 +119,7 @@ function argumentsOf(action: Action): string[] {
       return ["node", "prio", String(action.node), String(action.prio)];
     case "vm.start":
     case "vm.stop":
+    case "vm.restart":
     case "vm.forget":
       return ["vm", action.action.slice("vm.".length), ...positional(action.vm)];
     case "vm.move":

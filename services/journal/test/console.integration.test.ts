@@ -254,6 +254,8 @@ describe("the console of a node whose other services are down", () => {
       effects: [expect.stringContaining("switched off"), expect.anything(), expect.anything()],
       typed: "8",
     });
+    const restart = await answer("/api/v1/actions?action=vm.restart&vm=web");
+    expect(JSON.parse(restart.text)).toMatchObject({ command: "quorate vm restart web" });
     const odd = await answer(`/api/v1/actions?action=vm.stop&vm=${encodeURIComponent("-f $(x)'")}`);
     expect(JSON.parse(odd.text)).toMatchObject({ command: String.raw`quorate vm stop -- '-f $(x)'\'''` });
     expect((await answer("/api/v1/actions?action=vm.explode&vm=a")).code).toBe(400);
