@@ -28,7 +28,7 @@ export function vmsOff(): QuorateError {
     "MACHINES_OFF",
     "The configuration has no section `machines`, so Quorate manages no VMs.",
     "On each host run `systemctl enable quorate-gates`. Then add the section, once: " +
-      "{ quorate config show; printf 'machines {\\n\\tlibvirt_tools: follow\\n}\\n'; } > /tmp/new.conf && quorate config apply /tmp/new.conf",
+      "{ quorate config show; printf 'machines {\\n\\tlibvirt_tools: follow\\n}\\n'; } > ~/new.conf && quorate config apply ~/new.conf",
   );
 }
 
