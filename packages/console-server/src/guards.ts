@@ -56,6 +56,7 @@ export async function requireSameOrigin({ headers }: FastifyRequest): Promise<vo
 export async function requireReader(request: FastifyRequest): Promise<void> {
   // A wrong token is refused on loopback too, so that a script learns of it before it needs to change something.
   if (request.server.listenerKind === "address" || bearerOf(request) !== null) callerOf(request);
+  else if (request.server.backend.sessions.read(request.headers.cookie) !== null) admitted(request, null);
 }
 
 export async function requireOperator(request: FastifyRequest): Promise<void> {
