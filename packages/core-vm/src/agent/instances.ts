@@ -130,9 +130,7 @@ function resetActive(context: VmContext, facts: VmFacts): void {
 }
 
 function whyDisowned({ owner }: VmOrder & { kind: "destroy" }): string {
-  return owner === null
-    ? "the master has not placed the VM here"
-    : `the master has given the VM to node ${owner}`;
+  return owner === null ? "the master has not placed the VM here" : `the VM belongs to node ${owner}`;
 }
 
 function planRun(

@@ -189,7 +189,7 @@ export function abortMove(
   entry.moveFailure = { to, why, hint, atUs: context.nowUs };
   // A stopping host has no time for a back-off.
   if (isLeaving(context, owner)) entry.retryAtUs = context.nowUs;
-  context.masterState.refusals[vm] = { to, why: `it failed: ${why}` };
+  context.masterState.refusals[vm] = { to, why: migration.byOperator === true ? why : `it failed: ${why}` };
   const message = `The move of ${vm} from node ${owner} to node ${to} failed: ${why}.`;
   context.recordReason("VM_MOVE_FAILED", message, { vm, to });
   changeState(context, entry, { name: "placed", owner });
