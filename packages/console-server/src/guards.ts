@@ -1,4 +1,4 @@
-/** The hooks that decide who may use a route. They run before the body is read and validated, so a stranger costs no memory and learns nothing. */
+/** The hooks that decide who may use a route. They run before validation, so a stranger learns nothing from it. */
 import { TLSSocket } from "node:tls";
 import { QuorateError } from "@quorate/contracts";
 import { failureJson, type Session } from "@quorate/queries";
@@ -56,7 +56,7 @@ export async function requireSameOrigin({ headers }: FastifyRequest): Promise<vo
 export async function requireReader(request: FastifyRequest): Promise<void> {
   // A wrong token is refused on loopback too, so that a script learns of it before it needs to change something.
   if (request.server.listenerKind === "address" || bearerOf(request) !== null) callerOf(request);
-  else if (request.server.backend.sessions.read(request.headers.cookie) !== null) admitted(request, null);
+  else if (request.server.backend.sessions.read(request.headers.cookie) !== null) markAuthenticated(request);
 }
 
 export async function requireOperator(request: FastifyRequest): Promise<void> {
@@ -83,11 +83,17 @@ function assertOperator(request: FastifyRequest, refusal: string): void {
 
 /** Identifies the caller by its bearer token if it sends one, or else by its session. Throws QuorateError LOGIN_REFUSED. */
 export function callerOf(request: FastifyRequest): Pick<Session, "by" | "role"> {
+  const caller = authenticate(request);
+  markAuthenticated(request);
+  return caller;
+}
+
+function authenticate(request: FastifyRequest): Pick<Session, "by" | "role"> {
   const { sessions, tokens } = request.server.backend;
   const secret = bearerOf(request);
   if (secret === null) {
     const session = sessions.read(request.headers.cookie);
-    if (session !== null) return admitted(request, session);
+    if (session !== null) return session;
     const hint =
       "Run `quorate console` on the host, and open the link that it prints. A program sends the header Authorization: Bearer TOKEN.";
     throw new QuorateError("LOGIN_REFUSED", "You are not logged in.", hint);
@@ -98,16 +104,16 @@ export function callerOf(request: FastifyRequest): Pick<Session, "by" | "role"> 
     throw new TokenRefused("A token is accepted only over TLS or loopback.", hint);
   }
   const token = tokens.withSecret(secret);
-  if (token !== null) return admitted(request, { by: token.name, role: token.role });
+  if (token !== null) return { by: token.name, role: token.role };
   throw new TokenRefused(
     "This token is unknown, or was revoked.",
     "See: quorate token list, quorate token create NAME",
   );
 }
 
-function admitted<Caller>({ socket }: FastifyRequest, caller: Caller): Caller {
+/** Exempts the connection from the listener's limit for strangers. */
+function markAuthenticated({ socket }: FastifyRequest): void {
   socket.emit(AUTHENTICATED_EVENT);
-  return caller;
 }
 
 /** Returns null if the request has no bearer token. Other schemes belong to a proxy in front of the console. */

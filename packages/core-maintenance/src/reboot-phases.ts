@@ -126,7 +126,7 @@ function moveInProgress({ vms }: VmsView, phaseMs: number): Verdict | null {
 function notUp({ vms }: VmsView): Wait | null {
   const first = vms.find(({ state }) => state === "down" || state === "booting");
   if (first === undefined) return null;
-  // Another limit would restart the timer, so it does not depend on which VM is waited for.
+  // The limit allows two starts of the largest VM. A limit for each VM would restart the timer whenever `first` changes.
   const startMs = startLimitMs(Math.max(...vms.map(({ memoryMib }) => memoryMib)));
   const limitMs = LIMITS_MS.startUp * Math.ceil((2 * startMs) / LIMITS_MS.startUp);
   return { waits: first.blocked ?? `${first.vm} is not ready yet.`, limitMs };

@@ -89,7 +89,7 @@ export function enforceDeadline(context: VmContext, { vm }: VmFacts): void {
  * Destroys a guest that is to stop, once disk errors have kept it from shutting down for the whole grace period. libvirt refuses
  * to ask a paused guest. Returns whether that time is up.
  */
-export function enforceGrace(context: VmContext, facts: VmFacts): boolean {
+export function forceOffIfPausedByErrors(context: VmContext, facts: VmFacts): boolean {
   const { vm, instance, relapses } = facts;
   const keepsPausing = relapses !== null && relapses.times >= 2 && relapses.isExpected !== true;
   if (!keepsPausing) facts.stalledStop = undefined;

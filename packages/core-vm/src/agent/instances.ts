@@ -21,7 +21,13 @@ import { arrivalsOf } from "./arrivals.ts";
 import { waitsForBackup, watchBackup } from "./backups.ts";
 import { isClaimed } from "./gates.ts";
 import { planClock } from "./guest-clock.ts";
-import { enforceGrace, enforceDeadline, graceUs, noteReturns, orderWhileLeaving } from "./host-stop.ts";
+import {
+  forceOffIfPausedByErrors,
+  enforceDeadline,
+  graceUs,
+  noteReturns,
+  orderWhileLeaving,
+} from "./host-stop.ts";
 import { beginMigration, cancelKey, cancelMigration, giveUpStalled, planAnnouncement } from "./migration.ts";
 import { ageMark, noteMark } from "./move-mark.ts";
 import { planProtection } from "./protection.ts";
@@ -287,7 +293,7 @@ function planStop(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "
   if (isHold(facts)) return retire(context, facts, "it only served a hold on the disks, which is over");
   if (facts.instance?.pausedBy !== undefined)
     return retire(context, facts, "it is to stop, and a guest that has panicked or hung cannot shut down");
-  if (enforceGrace(context, facts)) return;
+  if (forceOffIfPausedByErrors(context, facts)) return;
   if (state === "paused") resume(context, facts);
   if (state === "incoming" || state === "incoming-complete")
     retire(context, facts, "it is to stop, and has not run since its live migration");

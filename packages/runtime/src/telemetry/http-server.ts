@@ -59,6 +59,7 @@ export async function httpServer(
     forceCloseConnections: true,
     requestTimeout: REQUEST_MS,
     https: pair === null ? null : { ...pair, ...timeouts, handshakeTimeout: HEADERS_MS },
+    // fastify uses this if `https` is null, but its types allow only one of the two.
     ...{ http: timeouts },
     schemaController: { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } },
   });
