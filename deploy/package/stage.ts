@@ -4,14 +4,25 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSyn
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { cliOutput } from "../../packages/cli/src/index.ts";
-import { MAINTENANCE_FEATURE, ROUTES_FEATURE, VM_FEATURES } from "../../packages/contracts/src/index.ts";
+import {
+  LIMITED_TOKENS_FEATURE,
+  MAINTENANCE_FEATURE,
+  ROUTES_FEATURE,
+  VM_FEATURES,
+} from "../../packages/contracts/src/index.ts";
 import { documentationPages } from "./documentation.ts";
 import { copyright } from "./licences.ts";
 import { manualPages } from "./manual-pages.ts";
 import type { Architecture } from "./node-release.ts";
 import type { Release } from "./release.ts";
 
-export const FEATURES = ["host-keys", ROUTES_FEATURE, MAINTENANCE_FEATURE, ...VM_FEATURES];
+export const FEATURES = [
+  "host-keys",
+  ROUTES_FEATURE,
+  MAINTENANCE_FEATURE,
+  LIMITED_TOKENS_FEATURE,
+  ...VM_FEATURES,
+];
 
 const INTEGRATION = {
   "firewalld.xml": "usr/lib/firewalld/services/quorate.xml",

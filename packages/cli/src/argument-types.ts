@@ -53,6 +53,17 @@ export function timeLimit(text: string): number {
   return ms;
 }
 
+const TOKEN_LIFETIME_MAXIMUM_DAYS = 3650;
+
+export function tokenLifetime(text: string): number {
+  const ms = spanMs(text.trim());
+  if (ms === null || ms === 0 || ms > TOKEN_LIFETIME_MAXIMUM_DAYS * 86_400_000)
+    throw new InvalidArgumentError(
+      `Give a time with its unit, at most ${TOKEN_LIFETIME_MAXIMUM_DAYS}d: 8h, 90d.`,
+    );
+  return ms;
+}
+
 function chosen(value: string, choices: readonly string[]): string {
   const choice = choices.find((each) => each === value.trim().toLowerCase());
   if (choice === undefined) throw new InvalidArgumentError(`Allowed choices are ${choices.join(", ")}.`);

@@ -1,7 +1,8 @@
-import { EXIT_CODES, HostNames, QuorateError } from "@quorate/contracts";
+import { CONSOLE_ROLES, type ConsoleRole, EXIT_CODES, HostNames, QuorateError } from "@quorate/contracts";
 import { Argument, type Command } from "commander";
-import { choiceOption } from "./argument-types.ts";
+import { choiceOption, tokenLifetime } from "./argument-types.ts";
 import { exitOnClosedOutput } from "./closed-output.ts";
+import type { CommandAudit } from "./command-audit.ts";
 import { showConsole } from "./commands/console/console.ts";
 import { showLinks } from "./commands/status/links.ts";
 import { createToken, listTokens, revokeToken } from "./commands/console/token.ts";
@@ -65,6 +66,7 @@ export async function runCommand(
   calledAs: string,
   argv: readonly string[],
   destination: Output = PROCESS_OUTPUT,
+  audit?: CommandAudit,
 ): Promise<number> {
   const output = new NamingOutput(destination);
   let exit: number = EXIT_CODES.ok;
@@ -73,7 +75,14 @@ export async function runCommand(
   const program = buildProgram(output, args, (code) => {
     exit = code;
   });
-  const failed = await withCommandLine(args, () => runProgram(program, args, output));
+  program.hook("preAction", (_program, command) => audit?.begin(command, args));
+  let errorCode: string | null = null;
+  const run = () => runProgram(program, args, output, ({ code }) => (errorCode = code));
+  const failed = await withCommandLine(args, run).catch(async (error: unknown) => {
+    await audit?.end(EXIT_CODES.error, null);
+    throw error;
+  });
+  await audit?.end(failed === EXIT_CODES.ok ? exit : failed, errorCode);
   // Scripts written for corosync-quorumtool expect 2 without quorum, and 1 if the daemon is unreachable.
   const needsLegacyExitCode = calledAs === "corosync-quorumtool" && failed === EXIT_CODES.unreachable;
   if (needsLegacyExitCode) return EXIT_CODES.error;
@@ -200,14 +209,20 @@ function addTokens(program: Command, setAction: SetAction): void {
     .description("create a token to log in with; it is shown only once")
     .argument("<name>", "name of its user, for the journal")
     .addOption(
-      choiceOption("--role <role>", "viewer: may only look; operator: may also change things", [
-        "viewer",
-        "operator",
-      ]),
+      choiceOption(
+        "--role <role>",
+        "viewer (default): may only look; vm-operator: may start, stop, restart and move VMs, and use their screens; operator: may change everything, like root",
+        CONSOLE_ROLES,
+      ),
+    )
+    .option(
+      "--expires <time>",
+      "end the token and its logins after this time: 8h, 90d (default: never)",
+      tokenLifetime,
     );
   setAction(creating, (options) => {
-    const { role = "viewer" } = creating.opts<{ role?: "viewer" | "operator" }>();
-    return createToken(options, creating.args[0] ?? "", role);
+    const { role = "viewer", expires } = creating.opts<{ role?: ConsoleRole; expires?: number }>();
+    return createToken(options, creating.args[0] ?? "", role, expires);
   });
   setAction(withNodeOptions(token.command("list"), "act").description("list the tokens"), listTokens);
   const revoking = withNodeOptions(token.command("revoke"), "act")

@@ -22,7 +22,12 @@ export function newProgram(output: Output, args: readonly string[]): Command {
 }
 
 /** Runs the program and prints any error with its remedy. Returns the error's exit code, or 0 if nothing was thrown. */
-export async function runProgram(program: Command, args: readonly string[], output: Output): Promise<number> {
+export async function runProgram(
+  program: Command,
+  args: readonly string[],
+  output: Output,
+  onError?: (error: QuorateError) => void,
+): Promise<number> {
   try {
     await program.parseAsync(args, { from: "user" });
     return EXIT_CODES.ok;
@@ -31,6 +36,7 @@ export async function runProgram(program: Command, args: readonly string[], outp
       return error.exitCode === 0 ? EXIT_CODES.ok : EXIT_CODES.usage;
     }
     if (!(error instanceof QuorateError)) throw error;
+    onError?.(error);
     if (args.includes("--json")) output.write(`${JSON.stringify(failureJson(error))}\n`);
     output.writeError(failureText(error));
     return error.exitCode;

@@ -6,6 +6,9 @@ it("formats a command for the shell, without path options and secrets", () => {
   const paths = ["--run-dir", "/a", "--state-dir=/b"];
   expect(commandText(["vm", "stop", ...paths, "it's"])).toBe(String.raw`quorate vm stop 'it'\''s'`);
   expect(commandText(["witness", "join", "SECRET", "--json"])).toBe("quorate witness join … --json");
+  expect(commandText(["join", "--json", "SECRET"])).toBe("quorate join --json …");
+  const hold = ["vm", "hold", "web", "--", "qemu-img", "--object", "secret,id=s,data=SECRET"];
+  expect(commandText(hold)).toBe("quorate vm hold web -- qemu-img --object 'secret,id=s,data=…'");
   expect(commandText(["join", "SECRET"])).toBe("quorate join …");
   // "join" is also a valid name for a VM.
   expect(commandText(["vm", "stop", "join", "other"])).toBe("quorate vm stop join other");

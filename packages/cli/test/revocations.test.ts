@@ -26,7 +26,12 @@ afterAll(() => rmSync(directory, { recursive: true }));
 
 const KEY = makeHostKey(directory, 9).name;
 const ANNA: ConsoleToken = { name: "anna", role: "operator", fingerprint: "a".repeat(64) };
-const BERTA: ConsoleToken = { name: "berta", role: "viewer", fingerprint: "b".repeat(64) };
+const BERTA: ConsoleToken = {
+  name: "berta",
+  role: "vm-operator",
+  fingerprint: "b".repeat(64),
+  expires: "2030-01-31T12:00:00.000Z",
+};
 
 type Edit = (document: ConfDocument) => ConfDocument;
 const token =

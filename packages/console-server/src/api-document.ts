@@ -23,7 +23,7 @@ export async function apiDocument(): Promise<object> {
             type: "http",
             scheme: "bearer",
             description:
-              "A token from `quorate token create`, over TLS or loopback. A viewer reads; an operator also acts.",
+              "A token from `quorate token create`, over TLS or loopback. A viewer reads; a vm-operator also starts, stops, restarts and moves VMs; an operator runs every action.",
           },
         },
       },

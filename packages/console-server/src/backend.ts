@@ -1,8 +1,10 @@
 import type { Reason } from "@quorate/contracts";
 import { locateNode } from "@quorate/queries";
 import { AccessTokens } from "./access-tokens.ts";
+import { Audit } from "./audit.ts";
 import { Commands } from "./commands.ts";
 import { CookieSigner } from "./cookie-signer.ts";
+import { ClusterLogouts } from "./logouts.ts";
 import { ClusterPoller } from "./poller.ts";
 import { Queries } from "./queries.ts";
 import { RunningConfig } from "./running-config.ts";
@@ -23,14 +25,15 @@ export interface ConsoleDeps {
 
 /** What the routes work with. All listeners share one backend, so its limits apply to the node as a whole. */
 export interface Backend {
+  audit: Audit;
   commands: Commands;
+  logouts: ClusterLogouts;
   poller: ClusterPoller;
   queries: Queries;
   screens: Screens;
   sessions: Sessions;
   streams: Streams;
   tokens: AccessTokens;
-  record: ConsoleDeps["record"];
 }
 
 // Routes read these decorators only while they handle a request, so the OpenAPI document can be built without a node.
@@ -47,14 +50,16 @@ export function createBackend(deps: ConsoleDeps): Backend {
   const config = new RunningConfig(deps.stateDir);
   const tokens = new AccessTokens(config);
   const signer = new CookieSigner(config, deps.authkeyFile, where.nodeId);
+  const logouts = new ClusterLogouts({ stateDir: deps.stateDir, self: where.nodeId, config, poller });
   return {
+    audit: new Audit(deps.record),
     commands: new Commands(deps),
+    logouts,
     poller,
     queries: new Queries(deps, poller),
     screens: new Screens(),
-    sessions: new Sessions({ runDir: deps.runDir, tokens, signer, cluster: where.clusterName }),
+    sessions: new Sessions({ runDir: deps.runDir, tokens, signer, logouts, cluster: where.clusterName }),
     streams: new Streams(poller, where),
     tokens,
-    record: deps.record,
   };
 }

@@ -73,6 +73,11 @@ export class Commands {
   }
 }
 
+/** Returns null unless the command has printed an error as JSON. */
+export function errorCodeOf({ exitCode, stdout }: CommandResult): string | null {
+  return exitCode === 0 ? null : (/^\{"error":\{"code":"(\w+)"/m.exec(stdout)?.[1] ?? null);
+}
+
 /** Inserts the options before any `--`, after which only positional arguments may follow. */
 function withOptions(args: readonly string[], options: readonly string[]): string[] {
   const end = args.indexOf("--");

@@ -36,6 +36,8 @@ export class ConsoleServer {
 
   async close(): Promise<void> {
     this.#backend.streams.close();
+    this.#backend.logouts.close();
+    this.#backend.audit.close();
     await this.#backend.poller.close();
   }
 

@@ -1,13 +1,25 @@
 /** Turns errors into HTTP responses, in the format of the commands' `--json`. */
-import { EXIT_CODES, QuorateError } from "@quorate/contracts";
+import { type ConsoleToken, EXIT_CODES, QuorateError, quotedForShell } from "@quorate/contracts";
 import { failureJson } from "@quorate/queries";
 import type { FastifyError, FastifyReply, FastifyRequest, FastifySchemaValidationError } from "fastify";
 
-/** A bearer token that is not accepted. Unlike a missing login, it is answered with 401, as RFC 6750 asks. */
-export class TokenRefused extends QuorateError {
-  constructor(message: string, hint: string) {
+/** A link or token that is not accepted. */
+export class LoginFailed extends QuorateError {
+  /** The name of the token, if it is a known one. */
+  readonly by: string | null;
+
+  constructor(message: string, hint: string, by: string | null = null) {
     super("LOGIN_REFUSED", message, hint);
+    this.by = by;
   }
+}
+
+/** A bearer token that is not accepted. Unlike a missing login, it is answered with 401, as RFC 6750 asks. */
+export class TokenRefused extends LoginFailed {}
+
+export function expiryText({ name, expires }: ConsoleToken): [message: string, hint: string] {
+  const hint = `Run \`quorate token revoke ${quotedForShell(name)}\`, and create it again. See: quorate token create --help`;
+  return [`The token ${name} expired at ${expires}.`, hint];
 }
 
 export function sendError(

@@ -1,10 +1,10 @@
 /** The hooks that decide who may use a route. They run before validation, so a stranger learns nothing from it. */
 import { TLSSocket } from "node:tls";
-import { QuorateError } from "@quorate/contracts";
+import { hasExpired, mayOperateVms, mayRun, QuorateError, ROLE_RIGHTS } from "@quorate/contracts";
 import { failureJson, type Session } from "@quorate/queries";
 import { AUTHENTICATED_EVENT } from "@quorate/runtime";
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { TokenRefused } from "./errors.ts";
+import { expiryText, TokenRefused } from "./errors.ts";
 
 /**
  * These headers forbid content from other origins, and inline scripts that a crafted name could inject. noVNC draws
@@ -59,12 +59,21 @@ export async function requireReader(request: FastifyRequest): Promise<void> {
   else if (request.server.backend.sessions.read(request.headers.cookie) !== null) markAuthenticated(request);
 }
 
-export async function requireOperator(request: FastifyRequest): Promise<void> {
-  assertOperator(request, "may only look, not change anything");
+/** Learns whether the request's login was ended on another host. It comes before every check of a login. */
+export async function refreshLogin({ server, headers }: FastifyRequest): Promise<void> {
+  await server.backend.sessions.refresh(headers.cookie);
 }
 
-export async function requireScreenOperator(request: FastifyRequest): Promise<void> {
-  assertOperator(request, "is a viewer, and may not see a VM's screen");
+/** For screens, and for actions before their body is read. An operator passes too. */
+export async function requireVmOperator(request: FastifyRequest): Promise<void> {
+  const caller = callerOf(request);
+  if (!mayOperateVms(caller.role)) throw roleRefusal(caller, "vm-operator");
+}
+
+/** Throws QuorateError LOGIN_REFUSED unless the caller's role allows the action. */
+export function assertMayRun(request: FastifyRequest, action: string): void {
+  const caller = callerOf(request);
+  if (!mayRun(caller.role, action)) throw roleRefusal(caller, "operator");
 }
 
 /** Returns the caller's name if it is an operator, for a route that others may use too. */
@@ -74,11 +83,18 @@ export function operatorOf(request: FastifyRequest): string | null {
   return caller?.role === "operator" ? caller.by : null;
 }
 
-function assertOperator(request: FastifyRequest, refusal: string): void {
-  const { by, role } = callerOf(request);
-  if (role === "operator") return;
-  const hint = "A token with the role operator may: quorate token create NAME --role operator";
-  throw new QuorateError("LOGIN_REFUSED", `${by} ${refusal}.`, hint);
+function roleRefusal({ by, role }: Pick<Session, "by" | "role">, least: Session["role"]): QuorateError {
+  const hint = `This needs a token with at least the role ${least}. See: quorate token create --help`;
+  return new QuorateError("LOGIN_REFUSED", `${by} ${ROLE_RIGHTS[role]}.`, hint);
+}
+
+/** Returns the caller's name, or null for a stranger. */
+export function nameOfCaller(request: FastifyRequest): string | null {
+  try {
+    return authenticate(request).by;
+  } catch {
+    return null;
+  }
 }
 
 /** Identifies the caller by its bearer token if it sends one, or else by its session. Throws QuorateError LOGIN_REFUSED. */
@@ -104,6 +120,8 @@ function authenticate(request: FastifyRequest): Pick<Session, "by" | "role"> {
     throw new TokenRefused("A token is accepted only over TLS or loopback.", hint);
   }
   const token = tokens.withSecret(secret);
+  if (token !== null && hasExpired(token, Date.now()))
+    throw new TokenRefused(...expiryText(token), token.name);
   if (token !== null) return { by: token.name, role: token.role };
   throw new TokenRefused(
     "This token is unknown, or was revoked.",

@@ -14,7 +14,7 @@ import { LoginForm } from "./login.tsx";
 import { Mark, type Tone } from "./mark.tsx";
 import { at, go } from "./route.ts";
 import { type ActionEnd, sendAction } from "./send-action.ts";
-import { session } from "./session.ts";
+import { isOffered, session } from "./session.ts";
 
 /** This matches the node's own limit, which would reject a larger definition too. */
 const DEFINITION_LIMIT_BYTES = 256 * 1024;
@@ -62,10 +62,13 @@ export function ActDialog({ status }: { status: Status }) {
   );
 }
 
-function Choices({ title: of, choices }: { title: string; choices: readonly Choice[] }) {
+function Choices({ title: of, choices: all }: { title: string; choices: readonly Choice[] }) {
+  const offered = all.filter(({ action }) => isOffered(action["action"] ?? ""));
+  // If the role allows none, the form says so.
+  const choices = offered.length > 0 ? offered : all;
   // The selection is stored by title, because the list changes as actions are carried out.
   const chosen = useSignal(at("choice") || choices[0]?.title);
-  const choice = choices.find(({ title }) => title === chosen.value);
+  const choice = all.find(({ title }) => title === chosen.value);
   const isBusy = runningAction.value !== null;
   return (
     <>
@@ -123,6 +126,7 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
   const confirmation = isHostTyped ? hosts.short(Number(action["node"])) : (answer?.typed ?? null);
   return (
     <ActionForm
+      action={action["action"] ?? ""}
       title={answer === null ? null : title}
       phrase={confirmation}
       isValid={isFilled && !isTooLarge}

@@ -1,9 +1,12 @@
+import { mayRun, ROLE_RIGHTS } from "@quorate/contracts/console-roles";
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useLostFocus } from "./focus.ts";
 import { session } from "./session.ts";
 
 interface ActionFormProps {
+  /** The name of the action in the API. */
+  action: string;
   /** The button's text, or null while there is nothing to confirm. */
   title: string | null;
   /** What the user must type first, or null if the button is enough. */
@@ -14,8 +17,9 @@ interface ActionFormProps {
   children: ComponentChildren;
 }
 
-/** A form that only an operator can submit. */
+/** A form that only a user whose role allows its action can submit. */
 export function ActionForm({
+  action,
   title,
   phrase,
   isValid,
@@ -25,9 +29,10 @@ export function ActionForm({
 }: ActionFormProps) {
   const typed = useSignal("");
   const form = useLostFocus<HTMLFormElement>(`${session.value?.by} ${isHidden}`);
-  const role = title === null ? undefined : session.value?.role;
+  const user = title === null ? null : session.value;
+  const isAllowed = user !== null && mayRun(user.role, action);
   // The check cannot be left to the button: Enter in a field also submits the form, even for users who see no button.
-  const canSubmit = role === "operator" && isValid && (phrase === null || phrase === typed.value.trim());
+  const canSubmit = isAllowed && isValid && (phrase === null || phrase === typed.value.trim());
   return (
     <form
       ref={form}
@@ -38,8 +43,8 @@ export function ActionForm({
       }}
     >
       {children}
-      {role === "viewer" && <p>{session.value?.by} may only look, not change anything.</p>}
-      {role === "operator" && phrase !== null && (
+      {user !== null && !isAllowed && <p>{`${user.by} ${ROLE_RIGHTS[user.role]}.`}</p>}
+      {isAllowed && phrase !== null && (
         <label>
           Type <b>{phrase}</b> to confirm:{" "}
           <input
@@ -52,7 +57,7 @@ export function ActionForm({
           />
         </label>
       )}
-      {role === "operator" && (
+      {isAllowed && (
         <button type="submit" class="primary" disabled={!canSubmit}>
           {title}
         </button>

@@ -7,6 +7,7 @@ import { freshness, linesByHost, machines } from "./feed.ts";
 import { hostNames } from "./hosts.ts";
 import { Mark, type Tone } from "./mark.tsx";
 import { memo } from "./memo.ts";
+import { OperatorLink } from "./operator-link.tsx";
 import { linkTo, vmLink } from "./route.ts";
 import { HostVms } from "./vm/host-vms.tsx";
 import { EAGER_PLAN_MAX_HOSTS, type WhatIfProps, WhatIf } from "./what-if.tsx";
@@ -113,9 +114,9 @@ const Host = memo(
         {isKnown && node.isMember && <WhatIf node={node.id} {...whatIf} />}
         <p class="links">
           <a href={whyHref}>What happened here?</a>
-          <a class="button" href={actionsHref} aria-label={`Actions for ${hosts.of(node.id)}`}>
+          <OperatorLink class="button" href={actionsHref} aria-label={`Actions for ${hosts.of(node.id)}`}>
             Actions
-          </a>
+          </OperatorLink>
         </p>
       </article>
     );

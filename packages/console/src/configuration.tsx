@@ -2,6 +2,7 @@ import type { Status, VersionLine } from "@quorate/queries";
 import { queryOf, useAnswer } from "./api.ts";
 import { differenceOf } from "./difference.ts";
 import { failureLine, hostNames } from "./hosts.ts";
+import { OperatorLink } from "./operator-link.tsx";
 import { at, linkTo } from "./route.ts";
 import { moment } from "./format.ts";
 
@@ -34,9 +35,9 @@ export function Configuration({ status }: { status: Status }) {
       </ol>
       <Difference now={answer[shown]} before={answer[shown + 1]} />
       {shown > 0 && (
-        <a class="button" href={linkTo({ do: `version:${answer[shown]?.ref.digest ?? ""}` })}>
+        <OperatorLink class="button" href={linkTo({ do: `version:${answer[shown]?.ref.digest ?? ""}` })}>
           Restore version {answer[shown]?.ref.version}
-        </a>
+        </OperatorLink>
       )}
       <footer>
         <code>quorate config log</code>

@@ -7,6 +7,7 @@ import { freshness, heardAt, machines } from "./feed.ts";
 import { clock, hostFirst, plural } from "./format.ts";
 import { hostNames } from "./hosts.ts";
 import { Mark, type Tone } from "./mark.tsx";
+import { OperatorLink } from "./operator-link.tsx";
 import { linkTo, pageLink } from "./route.ts";
 import { EAGER_PLAN_MAX_HOSTS } from "./what-if.tsx";
 import { LAST } from "./why.tsx";
@@ -87,14 +88,14 @@ export function Headline({ status }: { status: Status }) {
               )}
             </a>
             {status.maintenance?.state !== "running" && status.nodes.every(({ isMember }) => isMember) && (
-              <a class="button" href={linkTo({ do: "reboot" })}>
+              <OperatorLink class="button" href={linkTo({ do: "reboot" })}>
                 Reboot all hosts
-              </a>
+              </OperatorLink>
             )}
             {machines.value !== null && (
-              <a class="button" href={linkTo({ do: "define" })}>
+              <OperatorLink class="button" href={linkTo({ do: "define" })}>
                 Add a VM
-              </a>
+              </OperatorLink>
             )}
           </p>
         )}

@@ -3,6 +3,7 @@ import { Fact, Facts } from "./facts.tsx";
 import { freshness } from "./feed.ts";
 import { hostNames } from "./hosts.ts";
 import { Marked } from "./mark.tsx";
+import { OperatorLink } from "./operator-link.tsx";
 import { linkTo } from "./route.ts";
 
 const TITLES = { reboot: "Rolling reboot", shutdown: "Shutdown" } as const;
@@ -19,9 +20,9 @@ export function Maintenance({ status: { maintenance } }: { status: Status }) {
       <header class="title">
         <h2>{TITLES[kind]}</h2>
         {isKnown && kind === "reboot" && state === "running" && (
-          <a class="button" href={linkTo({ do: "cancel-reboot" })}>
+          <OperatorLink class="button" href={linkTo({ do: "cancel-reboot" })}>
             Cancel it
-          </a>
+          </OperatorLink>
         )}
       </header>
       <p aria-live="polite">

@@ -1,4 +1,5 @@
 /** The login session. On the host itself, viewing needs no login, but changing anything does. */
+import { mayRun } from "@quorate/contracts/console-roles";
 import type { Session } from "@quorate/queries";
 import { signal } from "@preact/signals";
 import { ask, type Failure } from "./api.ts";
@@ -7,6 +8,11 @@ import { at, go } from "./route.ts";
 export const session = signal<Session | null>(null);
 /** True for access over the network, where nothing is shown before login. */
 export const isLoginNeeded = signal(false);
+
+/** Before a login every action is offered, because its dialog asks for the login. */
+export function isOffered(action: string): boolean {
+  return session.value === null || mayRun(session.value.role, action);
+}
 
 /**
  * Logs in with the secret in the URL, if there is one. The secret is removed so that it is neither shared nor stored in
@@ -41,6 +47,7 @@ export async function login(secret: string): Promise<Failure | null> {
 }
 
 export async function logout(): Promise<void> {
-  await fetch("/api/v1/session", { method: "DELETE" }).catch(() => undefined);
-  session.value = null;
+  const response = await fetch("/api/v1/session", { method: "DELETE" }).catch(() => null);
+  // Without an answer the login goes on, and the page must not say otherwise.
+  if (response?.ok === true) session.value = null;
 }

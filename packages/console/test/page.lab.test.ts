@@ -21,11 +21,11 @@ const { status, machines } = new MadeUpCluster({ hosts: 5, vms: 250 });
 let feed: Feed;
 
 /** Host 2 serves the page, and host 1 is master, unless `changes` say otherwise. */
-async function open(fragment: string, changes: Partial<Status> = {}): Promise<Page> {
+async function open(fragment: string, changes: Partial<Status> = {}, role = "operator"): Promise<Page> {
   const lines = machines.machines.map((line, index) =>
     index === 0 ? { ...line, vm: ODD_NAME } : { ...line, move: MOVES[line.vm] },
   );
-  const session = { session: { by: "anna", role: "operator" }, isNeeded: false };
+  const session = { session: { by: "anna", role }, isNeeded: false };
   const actions = { effects: [], obstacles: [], command: "quorate", typed: null };
   feed = new Feed({ session, actions }, () => [
     ["machines", { ...machines, machines: lines }],
@@ -58,6 +58,17 @@ it("opens a VM's own page, keeps its name as text, and returns to the same table
   expect([await title.innerText(), await page.locator("main img").count()]).toEqual([ODD_NAME, 0]);
   await page.goBack();
   await page.getByText("201 to 250 of 250").waitFor();
+});
+
+it("offers a vm-operator only what it may do, also at the address of another action", async () => {
+  const page = await open("page=vm&vm=vm-1", {}, "vm-operator");
+  const links = () => page.getByRole("group", { name: "Actions" }).getByRole("link").allInnerTexts();
+  await expect.poll(links).toEqual(["Show its screen", "Move it", "Restart it", "Shut it down"]);
+  await page.getByRole("link", { name: "Restart it" }).click();
+  await page.getByRole("button", { name: "Restart it", disabled: false }).waitFor();
+  await page.goto(page.url().replace(/#.*/, "#do=reboot"));
+  await page.getByText("anna may only start, stop").waitFor();
+  expect(await page.locator('a[href*="do=define"], button[type=submit]').count()).toBe(0);
 });
 
 it("shuts down the selected VMs by keyboard, three at a time, and none that the filter hides", async () => {

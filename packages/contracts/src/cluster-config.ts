@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { CONSOLE_ROLES } from "./console-roles.ts";
 import { VmRulesSchema } from "./vm/rules.ts";
 
 /** Node ids are corosync's: 1 to 2^32 - 1. */
@@ -204,9 +205,11 @@ export const WITNESS_RING = 7;
 
 export const ConsoleTokenSchema = z.object({
   name: z.string(),
-  role: z.enum(["viewer", "operator"]),
+  role: z.enum(CONSOLE_ROLES),
   /** The SHA-256 of the access token. The token itself is never stored. */
   fingerprint: z.string(),
+  /** The instant in UTC from which the token is refused. */
+  expires: z.string().optional(),
 });
 export type ConsoleToken = z.infer<typeof ConsoleTokenSchema>;
 

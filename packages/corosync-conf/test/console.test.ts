@@ -28,13 +28,18 @@ describe("the console section", () => {
     expect(portOf(ports, service, own(1500))).toMatch(mentioning("managed service", "console", "port"));
   });
 
-  it("adding and removing tokens restores the original bytes", () => {
+  it.each([
+    [TOKEN, "token"],
+    [{ ...TOKEN, role: "vm-operator" }, "limited_token"],
+    [{ ...TOKEN, expires: "2030-01-31T12:00:00.000Z" }, "limited_token"],
+  ] as const)("adds %j as a section %s, and removing it restores the original bytes", (token, section) => {
     for (const text of [config(), config(own(7000)), config().trimEnd()]) {
       const parsed = parseDocument(text, "cluster.conf");
       if (!parsed.ok) throw new Error("the test's file is broken");
-      const added = addConsoleToken(parsed.document, TOKEN);
+      const added = addConsoleToken(parsed.document, token);
+      expect(added.text).toContain(`\t${section} {`);
       const read = readClusterConfig(added.text, "cluster.conf");
-      expect(read.ok && read.config.console?.tokens).toEqual([TOKEN]);
+      expect(read.ok && read.config.console?.tokens).toEqual([token]);
       const removed = removeConsoleToken(added, "anna");
       expect(removed?.text).toBe(text);
       expect(removeConsoleToken(added, "berta")).toBe(null);

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
-import { type Decision, decisionWeight, QuorateError } from "@quorate/contracts";
+import { AUDIT_CODES, type Decision, decisionWeight, QuorateError } from "@quorate/contracts";
 import { JOURNAL_FORMAT, type JournalRow, asReasonCode, rowOf } from "./schema.ts";
 
 export interface JournalQuery {
@@ -12,6 +12,7 @@ export interface JournalQuery {
   /** Selects only rows with a higher id. */
   afterId?: number;
   services?: readonly string[];
+  /** The audit trail's details are read only by their codes, so that a stranger's attempts do not use up `limit`. */
   codes?: readonly string[];
   /** Omits rows of the weight `detail`. */
   notableOnly?: boolean;
@@ -64,10 +65,11 @@ function select(database: DatabaseSync, query: JournalQuery): JournalRow[] {
   if (query.services !== undefined && query.services.length > 0) {
     where(`service IN (${query.services.map(() => "?").join(", ")})`, ...query.services);
   }
-  if (query.codes !== undefined) where(`code IN (${query.codes.map(() => "?").join(", ")})`, ...query.codes);
-  const filter = conditions.length === 0 ? "" : `WHERE ${conditions.join(" AND ")}`;
+  const codes = query.codes ?? AUDIT_CODES;
+  const hasCode = `code IN (${codes.map(() => "?").join(", ")})`;
+  where(query.codes === undefined ? `NOT (weight = 'detail' AND ${hasCode})` : hasCode, ...codes);
   const stored = database
-    .prepare(`SELECT * FROM decision ${filter} ORDER BY id DESC LIMIT ?`)
+    .prepare(`SELECT * FROM decision WHERE ${conditions.join(" AND ")} ORDER BY id DESC LIMIT ?`)
     .all(...values, query.limit);
   return inOrder(stored.map(rowOf).filter((row) => row !== null));
 }

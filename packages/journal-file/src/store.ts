@@ -1,20 +1,25 @@
 import { chmodSync, existsSync, renameSync, rmSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
-import { type Decision, decisionWeight } from "@quorate/contracts";
+import { AUDIT_CODES, COMMAND_AUDIT_CODES, type Decision, decisionWeight } from "@quorate/contracts";
 import { CREATE_TABLES, JOURNAL_FORMAT, type JournalRow, rowOf } from "./schema.ts";
 
 export interface JournalBounds {
   /** Rows of the weight `detail` have their own limit, so they never displace notable or important ones. */
   detailRows: number;
   importantRows: number;
+  /** The audit trail has these limits for each code and user, so that nothing else displaces a user's rows. */
+  commandRows: number;
+  accessRows: number;
   ageMs: number;
 }
 
-/** These bounds keep the file at about 12 MB. */
+/** These bounds keep the file at about 12 MB, and the audit trail at about 10 MB for each user. */
 export const JOURNAL_BOUNDS: JournalBounds = {
   detailRows: 20_000,
   importantRows: 10_000,
+  commandRows: 5000,
+  accessRows: 2000,
   ageMs: 180 * 24 * 3600 * 1000,
 };
 
@@ -154,20 +159,32 @@ export class JournalStore {
 
   /** Deletes the rows that exceed the bounds, and returns their number. It writes nothing if there are none. */
   prune(nowMs: number): number {
-    const { detailRows, importantRows, ageMs } = this.#bounds;
+    const { detailRows, importantRows, commandRows, accessRows, ageMs } = this.#bounds;
     const remove = (sql: string, ...values: number[]) =>
       Number(this.#database.prepare(sql).run(...values).changes);
-    const beyond = (weights: string, rows: number) =>
-      remove(
-        `DELETE FROM decision WHERE weight IN (${weights}) AND id <=
-          (SELECT id FROM decision WHERE weight IN (${weights}) ORDER BY id DESC LIMIT 1 OFFSET ?)`,
+    const beyond = (weights: string, rows: number) => {
+      const filter = `weight IN (${weights}) AND NOT ${hasCode(AUDIT_CODES)}`;
+      return remove(
+        `DELETE FROM decision WHERE ${filter} AND id <=
+          (SELECT id FROM decision WHERE ${filter} ORDER BY id DESC LIMIT 1 OFFSET ?)`,
         rows,
+      );
+    };
+    const beyondAudit = () =>
+      remove(
+        `DELETE FROM decision WHERE id IN (SELECT id FROM
+          (SELECT id, code, row_number() OVER (PARTITION BY code, iif(json_valid(facts), facts ->> 'by', NULL) ORDER BY id DESC) AS place
+            FROM decision WHERE ${hasCode(AUDIT_CODES)})
+          WHERE place > iif(${hasCode(COMMAND_AUDIT_CODES)}, ?, ?))`,
+        commandRows,
+        accessRows,
       );
     return (
       // Rows from a time when the wall clock was far ahead are dated in the future. Only the row limits remove those.
       remove("DELETE FROM decision WHERE wall_ms < ?", nowMs - ageMs) +
       beyond("'detail'", detailRows) +
-      beyond("'notable', 'important'", importantRows)
+      beyond("'notable', 'important'", importantRows) +
+      beyondAudit()
     );
   }
 
@@ -201,6 +218,10 @@ export class JournalStore {
   close(): void {
     this.#database.close();
   }
+}
+
+function hasCode(codes: readonly string[]): string {
+  return `code IN (${codes.map((code) => `'${code}'`).join(", ")})`;
 }
 
 class UnknownFormat extends Error {

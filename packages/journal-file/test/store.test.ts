@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import type { Decision } from "@quorate/contracts";
+import { AUDIT_CODES, type Decision } from "@quorate/contracts";
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { asRows, isCorruption, JOURNAL_BOUNDS, JournalStore, readJournal } from "../src/index.ts";
@@ -71,7 +71,12 @@ describe("the journal file", () => {
   });
 
   it("prunes by age and by separate row limits for details and important rows", () => {
-    const { store } = JournalStore.open(path, { detailRows: 20, importantRows: 10, ageMs: 1_000_000 });
+    const { store } = JournalStore.open(path, {
+      ...JOURNAL_BOUNDS,
+      detailRows: 20,
+      importantRows: 10,
+      ageMs: 1_000_000,
+    });
     const nowMs = 1_700_000_000_000;
     for (let seq = 1; seq <= 100; seq++) {
       const important = seq % 10 === 0;
@@ -90,6 +95,33 @@ describe("the journal file", () => {
     expect(store.prune(nowMs)).toBe(0);
     expect(store.prune(nowMs + 1_000_001)).toBe(30);
     expect(store.count()).toBe(0);
+    store.close();
+  });
+
+  it("keeps a user's audit rows, whatever other decisions, users and strangers add", () => {
+    const bounds = { ...JOURNAL_BOUNDS, detailRows: 5, importantRows: 5, commandRows: 4, accessRows: 3 };
+    const { store } = JournalStore.open(path, bounds);
+    let seq = 0;
+    const add = (count: number, code: string, by: string | null, service = "journal") =>
+      store.insert(
+        Array.from({ length: count }, () =>
+          decision((seq += 1), { service, code, event: null, facts: { by } }),
+        ),
+      );
+    for (const code of AUDIT_CODES) add(1, code, "anna");
+    add(1, "duplicate-node-id", null, "membership");
+    add(20, "CONSOLE_LOGIN", "viewer");
+    add(20, "LOGIN_FAILED", null);
+    add(20, "CONSOLE_ORDER", "berta");
+    store.prune(1_700_000_000_000);
+    expect(readJournal(path, { ...all, services: ["membership"] })).toHaveLength(1);
+    expect(readJournal(path, all).map(({ code }) => code)).not.toContain("LOGIN_FAILED");
+    add(20, "duplicate-node-id", null, "membership");
+    add(20, "link-silent", null, "membership");
+    store.prune(1_700_000_000_000);
+    const trail = readJournal(path, { ...all, codes: AUDIT_CODES });
+    const ofUser = (by: string | null) => trail.filter(({ facts }) => facts["by"] === by).length;
+    expect(["anna", "viewer", null, "berta"].map(ofUser)).toEqual([AUDIT_CODES.length, 3, 3, 4]);
     store.close();
   });
 

@@ -5,7 +5,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { ClusterConfig } from "@quorate/contracts";
+import { type ClusterConfig, CONSOLE_ROLES } from "@quorate/contracts";
 import { writeRunFileSync } from "@quorate/runtime";
 import { z } from "zod";
 
@@ -15,8 +15,8 @@ const VALID_MS = 15 * 60_000;
 export const SessionSchema = z.object({
   /** Who logged in, for the journal. */
   by: z.string(),
-  role: z.enum(["viewer", "operator"]),
-  /** The fingerprint of the access token that opened the session. The session ends when that token is revoked. */
+  role: z.enum(CONSOLE_ROLES),
+  /** The fingerprint of the access token that opened the session. The session ends when that token is revoked or expires. */
   token: z.string().nullable(),
   untilMs: z.number(),
 });

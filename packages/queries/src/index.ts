@@ -24,7 +24,7 @@ export {
 } from "./configuration-file.ts";
 export { consoleAddresses, createLogin, type Session, SessionSchema, consumeLogin } from "./console-login.ts";
 export { type Drill, DrillSchema, type HandOver, storeDrill, storedDrills } from "./stored-drills.ts";
-export { queryJournal } from "./journal-source.ts";
+export { addToAudit, queryJournal } from "./journal-source.ts";
 export {
   type VmLine,
   type VmList,

@@ -1,6 +1,13 @@
 import { connect } from "node:net";
 import { join } from "node:path";
-import { type Decision, FromJournalSchema, JOURNAL_FILE, JOURNAL_SOCKET } from "@quorate/contracts";
+import {
+  type AuditRecord,
+  type Decision,
+  FromJournalSchema,
+  JOURNAL_FILE,
+  JOURNAL_SOCKET,
+  type ToJournal,
+} from "@quorate/contracts";
 import { asRows, inOrder, type JournalQuery, type JournalRow, readJournal } from "@quorate/journal-file";
 import { ASK_LIMIT_MS } from "./bus-client.ts";
 
@@ -41,6 +48,15 @@ export interface JournalAnswer {
 
 /** Asks the journal service for its unwritten decisions. Never throws, and takes at most `ASK_LIMIT_MS`. */
 export function askJournal(runDir: string): Promise<JournalAnswer> {
+  return request(runDir, { kind: "ask" });
+}
+
+/** Returns whether the journal service has taken the record. Never throws, and takes at most `ASK_LIMIT_MS`. */
+export async function addToAudit(runDir: string, record: AuditRecord): Promise<boolean> {
+  return (await request(runDir, { kind: "audit", record })).answers;
+}
+
+function request(runDir: string, message: ToJournal): Promise<JournalAnswer> {
   return new Promise((resolve) => {
     const decisions: Decision[] = [];
     const socket = connect(join(runDir, JOURNAL_SOCKET));
@@ -52,7 +68,7 @@ export function askJournal(runDir: string): Promise<JournalAnswer> {
     const limit = setTimeout(() => end("the journal service does not answer"), ASK_LIMIT_MS);
     let rest = "";
     socket.setEncoding("utf8");
-    socket.on("connect", () => socket.write(`${JSON.stringify({ kind: "ask" })}\n`));
+    socket.on("connect", () => socket.write(`${JSON.stringify(message)}\n`));
     socket.on("data", (text: string) => {
       const lines = (rest + text).split("\n");
       rest = lines.pop() ?? "";
@@ -65,6 +81,7 @@ export function askJournal(runDir: string): Promise<JournalAnswer> {
       }
     });
     socket.on("error", () => end("the journal service does not run"));
+    socket.on("close", () => end("the journal service does not answer"));
   });
 }
 

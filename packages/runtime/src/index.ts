@@ -104,3 +104,5 @@ export { checkClusterKeys, createClusterKeys, newClusterKeys } from "./pki/clust
 export { commandText, issuer, issuerForEach, person, withCommandLine } from "./process/command-issuer.ts";
 export { canOthersChange } from "./process/program-path.ts";
 export { AUTHENTICATED_EVENT, limitStrangers } from "./telemetry/connection-limits.ts";
+export { LogoutFiles } from "./storage/logout-files.ts";
+export { JournaldCopy } from "./telemetry/journald.ts";

@@ -42,6 +42,7 @@ import { RecordsFile } from "./records-file.ts";
 import { Records } from "./records.ts";
 import { createConfigStoreDeps } from "./config-store-deps.ts";
 import { serveDecisions } from "./serve-decisions.ts";
+import { serveLogouts } from "./serve-logouts.ts";
 import { maintenanceIn, serveMaintenance } from "./serve-maintenance.ts";
 import { serveRecords } from "./serve-records.ts";
 
@@ -211,6 +212,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   serveMaintenance(bus, records, () => withRecords.require(loop.state));
   serveRecords(bus, records, recordsFile, () => loop.state.quorum?.leader ?? null);
   serveDecisions(bus, context.stateDir);
+  serveLogouts(bus, context.stateDir);
   bus.subscribeLocal("quorum", (message) => loop.quorum(message));
   bus.subscribeLocal("peers", (message) => {
     loop.peers(message);

@@ -1,6 +1,7 @@
 import {
   MAINTENANCE_FEATURE,
   QuorateError,
+  LIMITED_TOKENS_FEATURE,
   ROUTES_FEATURE,
   type Reason,
   type ReportMessage,
@@ -172,7 +173,11 @@ export async function startFailoverActuator(
   });
   bus.serve("failover-actuator", "status", () => {
     const { report } = actuator.loop;
-    if (report !== null) return { report: complete(report), features: [ROUTES_FEATURE, MAINTENANCE_FEATURE] };
+    if (report !== null)
+      return {
+        report: complete(report),
+        features: [ROUTES_FEATURE, MAINTENANCE_FEATURE, LIMITED_TOKENS_FEATURE],
+      };
     throw new QuorateError(
       "REQUEST_TIMEOUT",
       "The failover-actuator has just started and cannot answer yet.",

@@ -1,8 +1,9 @@
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { type Decision, JOURNAL_FILE, JOURNAL_SOCKET, type Reason } from "@quorate/contracts";
+import { type Decision, isAuditCode, JOURNAL_FILE, JOURNAL_SOCKET, type Reason } from "@quorate/contracts";
 import { JOURNAL_BOUNDS, JournalStore } from "@quorate/journal-file";
 import {
+  JournaldCopy,
   lockDirectory,
   identifyProcess,
   type Lifecycle,
@@ -41,7 +42,12 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
   let seq = 0;
   let intake: Intake | null = null;
   const pending: Decision[] = [];
+  const journald = new JournaldCopy((problem) =>
+    logger.warn({ problem }, "an audit record was not copied to journald"),
+  );
+  lifecycle.onStop("journald", () => journald.drained());
   const record = (reason: Reason) => {
+    if (isAuditCode(reason.code)) journald.send(reason);
     seq += 1;
     logger.info({ code: reason.code, ...reason.facts }, reason.message);
     const decision = ownDecision(context, run, seq, reason);
@@ -100,7 +106,7 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
   for (const decision of pending.splice(0)) intake.take(decision);
   const activeIntake = intake;
   lifecycle.onStop("journal", () => activeIntake.close());
-  const socket = new JournalSocket(intake, logger);
+  const socket = new JournalSocket(intake, logger, record);
   await socket.listen(join(runDir, JOURNAL_SOCKET));
   lifecycle.onStop("listener", () => socket.close());
 

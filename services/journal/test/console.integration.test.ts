@@ -42,6 +42,7 @@ let server: { port: number; close(): Promise<void> };
 /** A server that behaves like the listener on a cluster address. */
 let network: typeof server;
 const recorded: Reason[] = [];
+const orders = () => recorded.filter(({ code }) => code === "CONSOLE_ORDER");
 
 /** A token's section in the configuration. Its secret is its name. */
 const token = (name: string, role: string) =>
@@ -229,7 +230,7 @@ describe("the console of a node whose other services are down", () => {
     }
     expect((await post("/api/v1/actions", order, { cookie, origin: "http://127.0.0.1:9" })).code).toBe(403);
     expect((await post("/api/v1/actions", { ...order, node: "8; reboot" }, { cookie })).code).toBe(400);
-    expect(recorded.map(({ code }) => code)).toEqual(["CONSOLE_LOGIN"]);
+    expect(orders()).toEqual([]);
     // The command runs, and fails because no service is there to receive its request.
     const refused = await post("/api/v1/actions", order, { cookie });
     expect([refused.code, JSON.parse(refused.text)]).toMatchObject([
@@ -244,7 +245,7 @@ describe("the console of a node whose other services are down", () => {
       { text: expect.stringMatching(/^quorate: .*\n {2}what to do: /) },
       { exitCode: 69 },
     ]);
-    expect(recorded.at(-1)?.message).toMatch(/^anna .*: quorate node drain 8 --for 1h$/);
+    expect(orders().at(-1)?.message).toMatch(/^anna .*: quorate node drain 8 --for 1h$/);
   });
 
   it("previews what an action would do", async () => {
@@ -340,7 +341,7 @@ describe("the console of a node whose other services are down", () => {
     expect(readdirSync(join(directory, "run")).filter((name) => name.startsWith("console-order"))).toEqual(
       [],
     );
-    const orders = recorded.length;
+    const before = orders().length;
     for (const [size, code] of [
       [300_000, 400],
       [2_000_000, 413],
@@ -349,7 +350,7 @@ describe("the console of a node whose other services are down", () => {
       expect([large.code, JSON.parse(large.text)]).toMatchObject([code, { error: { code: "USAGE" } }]);
     }
     expect((await post("/api/v1/actions", { action: "vm.define" }, { cookie })).code).toBe(400);
-    expect(recorded).toHaveLength(orders);
+    expect(orders()).toHaveLength(before);
     const preview = await answer("/api/v1/actions?action=vm.define&xml=");
     expect(JSON.parse(preview.text)).toMatchObject({ command: "quorate vm define definition.xml" });
   });
@@ -390,7 +391,7 @@ describe("the console of a node whose other services are down", () => {
     const act = (secret: string) =>
       post("/api/v1/actions", { action: "arm" }, { authorization: `Bearer ${secret}` }, network.port);
     expect([(await read("Bearer wall")).code, (await read("bearer  shift")).code]).toEqual([200, 200]);
-    const before = recorded.length;
+    const before = orders().length;
     const fingerprint = createHash("sha256").update("shift").digest("hex");
     const { secret: link } = createLogin(join(directory, "run"), "anna");
     for (const wrong of ["shif", "shift x", "", fingerprint, link]) {
@@ -398,10 +399,10 @@ describe("the console of a node whose other services are down", () => {
       expect([wrong, code, headers["www-authenticate"]]).toEqual([wrong, 401, mentioning("Bearer")]);
     }
     expect((await act("wall")).code).toBe(403);
-    expect(recorded).toHaveLength(before);
+    expect(orders()).toHaveLength(before);
     // The command runs, and fails because no service is there.
     expect((await act("shift")).code).toBe(409);
-    expect(recorded.at(-1)).toMatchObject({ code: "CONSOLE_ORDER", facts: { by: "shift" } });
+    expect(orders().at(-1)).toMatchObject({ code: "CONSOLE_ORDER", facts: { by: "shift" } });
     // A proxy's own login neither admits nor hinders.
     expect([(await read("Basic d2FsbA==")).code, (await read("Basic eA==", server.port)).code]).toEqual([
       403, 200,

@@ -72,18 +72,19 @@ export async function startScreenSite() {
   const authkeyFile = join(directory, "authkey");
   writeFileSync(authkeyFile, "k".repeat(128));
   mkdirSync(join(directory, "config"));
-  /** A token's role is also its name and its secret. */
+  /** A token's role is also its name and its secret. That of the vm-operator expires in an hour. */
   const setTokens = (...roles: string[]) => {
+    const limited = `limited_token {\nexpires: ${new Date(Date.now() + 3_600_000).toISOString()}`;
     const tokens = roles.map(
       (role) =>
-        `token {\nname: ${role}\nrole: ${role}\nfingerprint: ${createHash("sha256").update(role).digest("hex")}\n}\n`,
+        `${role === "vm-operator" ? limited : "token {"}\nname: ${role}\nrole: ${role}\nfingerprint: ${createHash("sha256").update(role).digest("hex")}\n}\n`,
     );
     writeFileSync(
       join(directory, "config/running.conf"),
       `${CLUSTER_CONF}machines {\n}\nconsole {\n${tokens.join("")}}\n`,
     );
   };
-  setTokens("operator", "viewer");
+  setTokens("operator", "vm-operator", "viewer");
 
   const [own, vmHost] = [makeBus(busPort, 4), makeBus(busPort, 2)];
   own.serve("failover-actuator", "machines", () => known());
@@ -102,5 +103,5 @@ export async function startScreenSite() {
     await Promise.all([loader.close(), own.close(), vmHost.close()]);
     await nats.remove();
   };
-  return { origin, server, own, vmHost, display, recorded, setTokens, remove };
+  return { directory, busPort, origin, server, own, vmHost, display, recorded, setTokens, remove };
 }

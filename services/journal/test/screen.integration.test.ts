@@ -85,6 +85,18 @@ describe("a VM's screen in the console", () => {
     await until("the display is closed", () => !site.display.isOpen);
   });
 
+  it("is shown to a vm-operator until the token expires", async () => {
+    const screens = [{ cookie: await login("vm-operator") }, { authorization: "Bearer vm-operator" }].map(
+      (headers) => connect("web", headers),
+    );
+    await until(
+      "both are open",
+      () => screens.every(({ socket }) => socket.readyState === socket.OPEN) && site.display.isOpen,
+    );
+    vi.setSystemTime(Date.now() + 2 * 3_600_000);
+    for (const { ended } of screens) expect(await ended).toMatchObject({ code: "LOGIN_REFUSED" });
+  });
+
   it("tells an unknown VM, a stopped one, an older host and a lost host apart", async () => {
     expect(await connect("none").ended).toMatchObject({ code: "MACHINE_UNKNOWN" });
     expect(await connect("old").ended).toMatchObject({ hint: mentioning("vm start old") });

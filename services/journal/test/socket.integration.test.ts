@@ -40,6 +40,7 @@ async function openJournal(): Promise<{
   const journalSocket = new JournalSocket(
     intake,
     createLogger({ service: "test", node: 4, level: "silent" }),
+    () => undefined,
   );
   await journalSocket.listen(join(directory, JOURNAL_SOCKET));
   const close = async () => {

@@ -1,6 +1,6 @@
 /** Registers the commands that show what was decided, and why. */
 import { type DecisionWeight, EVENT_DOMAINS, QuorateError, SERVICES } from "@quorate/contracts";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { choiceOption, choicesOption, moment, collectList, wholeNumber } from "../argument-types.ts";
 import { followEvents } from "../commands/history/events.ts";
 import { LEVELS, showJournal } from "../commands/history/journal-log.ts";
@@ -79,6 +79,13 @@ export function addHistory(program: Command, output: Output, setAction: SetActio
     .option("--node <node>", "only entries about this node: id, name or address")
     .addOption(choicesOption("--service <name...>", "only these", [...SERVICES, "supervisor"]))
     .addOption(choiceOption("--level <level>", "this level and above", LEVELS).default("notable"))
+    .addOption(
+      new Option("--audit", "only the audit trail: commands, logins and refusals").conflicts([
+        "raw",
+        "level",
+        "service",
+      ]),
+    )
     .option("-f, --follow", "keep printing new entries");
   log.action(async () => {
     const options = log.opts<
@@ -86,12 +93,19 @@ export function addHistory(program: Command, output: Output, setAction: SetActio
         limit: number;
         follow?: boolean;
         raw?: boolean;
+        audit?: boolean;
         since?: number;
         node?: string;
         service?: string[];
         level: DecisionWeight;
       }
     >();
+    if (options.audit === true && log.args.length > 0)
+      throw new QuorateError(
+        "USAGE",
+        "--audit was given together with a process.",
+        "Run: quorate log --audit",
+      );
     if (options.raw === true || log.args.length > 0) {
       await showLog(output, options, { ...options, names: log.args });
       return;

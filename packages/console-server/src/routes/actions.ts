@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import { PassThrough } from "node:stream";
-import { DEFINITION_LIMIT_BYTES, EXIT_CODES, issuerOf } from "@quorate/contracts";
+import { commandEnded, DEFINITION_LIMIT_BYTES, EXIT_CODES, issuerOf, QuorateError } from "@quorate/contracts";
 import {
   type Action,
   type ActionPreview,
@@ -9,14 +9,15 @@ import {
   commandLineOf,
   commandsOf,
   dryRunArguments,
+  failureJson,
   isPlanned,
 } from "@quorate/queries";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { FastifyPluginAsyncZod } from "fastify-type-provider-zod";
 import { z } from "zod";
-import type { CommandResult } from "../commands.ts";
+import { type CommandResult, errorCodeOf } from "../commands.ts";
 import { dryRunPreview } from "../dry-run-preview.ts";
-import { callerOf, operatorOf, requireOperator, requireSameOrigin } from "../guards.ts";
+import { assertMayRun, callerOf, operatorOf, requireSameOrigin, requireVmOperator } from "../guards.ts";
 import { refusal, REFUSALS, responses } from "./responses.ts";
 
 /** The streaming format, with one JSON object per line: the command's output, and at its end the exit code. */
@@ -29,7 +30,7 @@ const ACTION_BYTES_LIMIT = 2 * DEFINITION_LIMIT_BYTES + 1024;
 const TOO_MANY = refusal("Too many requests at once; try again later.");
 const NamedActionSchema = ActionSchema.meta({ id: "Action", type: "object" });
 
-/** Previews and runs an operator's commands. */
+/** Previews and runs the users' commands. */
 export const actionRoutes: FastifyPluginAsyncZod = async (app) => {
   app.route({
     method: "GET",
@@ -48,7 +49,7 @@ export const actionRoutes: FastifyPluginAsyncZod = async (app) => {
     url: "/actions",
     schema: {
       operationId: "act",
-      summary: "Runs the command that GET shows. Needs a login or a token with the role operator.",
+      summary: "Runs the command that GET shows. Needs a login or a token whose role allows the action.",
       description:
         "The answers to `vm.define` and `vm.policy` have `changed`, which is false if all was so already.",
       body: NamedActionSchema,
@@ -63,7 +64,7 @@ export const actionRoutes: FastifyPluginAsyncZod = async (app) => {
         429: TOO_MANY,
       },
     },
-    onRequest: [requireSameOrigin, requireOperator],
+    onRequest: [requireSameOrigin, requireVmOperator],
     bodyLimit: ACTION_BYTES_LIMIT,
     handler: (request, reply) => runAction(request.body, request, reply),
   });
@@ -88,19 +89,32 @@ async function runAction(
   request: FastifyRequest,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
-  const { commands, record } = request.server.backend;
+  const { audit, commands } = request.server.backend;
+  assertMayRun(request, action.action);
   const { by } = callerOf(request);
   const definition = action.action === "vm.define" ? (action.xml ?? null) : null;
   commands.assertBelowLimit();
   const command = commandLineOf(action);
   const message = `${by} gave a command in the console, from ${request.ip}: ${command}`;
-  record({ code: "CONSOLE_ORDER", message, facts: { by, from: request.ip, command } });
+  const given = { by, from: request.ip, command };
+  audit.record({ code: "CONSOLE_ORDER", message, facts: given });
   const issuer = issuerOf({ user: by, host: hostname(), via: "console", command });
   const run = async (format: "json" | "text", onText?: (text: string) => void) => {
     let result: CommandResult = { exitCode: EXIT_CODES.ok, stdout: "" };
-    for (const args of commandsOf(action))
-      if (result.exitCode === EXIT_CODES.ok)
-        result = await commands.run(args, issuer, format, onText, definition);
+    try {
+      for (const args of commandsOf(action))
+        if (result.exitCode === EXIT_CODES.ok)
+          result = await commands.run(args, issuer, format, onText, definition);
+    } catch (error) {
+      const failure = new QuorateError(
+        "TOOL_FAILED",
+        `The command could not be started: ${String(error)}.`,
+        "See: quorate log journal",
+      );
+      onText?.(`${failure.message}\n`);
+      result = { exitCode: failure.exitCode, stdout: JSON.stringify(failureJson(failure)) };
+    }
+    audit.record(commandEnded(given, result.exitCode, errorCodeOf(result)));
     return result;
   };
   if (!(request.headers.accept ?? "").includes(NDJSON)) {

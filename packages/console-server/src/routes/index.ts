@@ -1,6 +1,7 @@
 import type { FastifyPluginAsync } from "fastify";
 import { rejectUnknownRoute } from "../errors.ts";
-import { addSecurityHeaders, requireLoopbackHost, requireReader } from "../guards.ts";
+import { addSecurityHeaders, refreshLogin, requireLoopbackHost, requireReader } from "../guards.ts";
+import { recordRefusal } from "../refusals.ts";
 import { actionRoutes } from "./actions.ts";
 import { pageRoutes } from "./page.ts";
 import { queryRoutes } from "./queries.ts";
@@ -14,6 +15,8 @@ export const API_PREFIX = "/api/v1";
 export const consoleRoutes: FastifyPluginAsync = async (app) => {
   app.addHook("onRequest", addSecurityHeaders);
   app.addHook("onRequest", requireLoopbackHost);
+  app.addHook("onRequest", refreshLogin);
+  app.addHook("onError", recordRefusal);
   app.setNotFoundHandler(rejectUnknownRoute);
   await app.register(pageRoutes);
   await app.register(sessionRoutes, { prefix: API_PREFIX });

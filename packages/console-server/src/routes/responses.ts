@@ -15,8 +15,10 @@ export function refusal(description: string) {
 
 export const REFUSALS = {
   400: refusal("The request is invalid."),
-  401: refusal("The bearer token is unknown or revoked, or came neither over TLS nor over loopback."),
-  403: refusal("The user is not logged in, or is not an operator."),
+  401: refusal(
+    "The bearer token is unknown, expired or revoked, or came neither over TLS nor over loopback.",
+  ),
+  403: refusal("The user is not logged in, or the role does not allow this."),
   404: refusal("There is no such thing."),
   421: refusal("The request was not sent to this host's loopback address."),
   503: refusal("The service that knows does not answer."),

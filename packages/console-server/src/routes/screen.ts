@@ -1,8 +1,8 @@
-import { QuorateError, VmIdSchema } from "@quorate/contracts";
+import { type AuditRecord, QuorateError, VmIdSchema } from "@quorate/contracts";
 import type { FastifyRequest } from "fastify";
 import type { FastifyPluginAsyncZod } from "fastify-type-provider-zod";
 import { z } from "zod";
-import { callerOf, requireSameOrigin, requireScreenOperator } from "../guards.ts";
+import { callerOf, refreshLogin, requireSameOrigin, requireVmOperator } from "../guards.ts";
 import { REFUSALS } from "./responses.ts";
 
 export const screenRoutes: FastifyPluginAsyncZod = async (app) => {
@@ -11,27 +11,35 @@ export const screenRoutes: FastifyPluginAsyncZod = async (app) => {
     url: "/vm/screen",
     schema: {
       operationId: "get-vm-screen",
-      summary: "A WebSocket to the VM's VNC display. Needs a login or a token with the role operator.",
+      summary:
+        "A WebSocket to the VM's VNC display. Needs a login or a token with the role vm-operator or operator.",
       description:
         "Binary messages carry the RFB protocol. A text message is a `Refusal`, and is the last one.",
       querystring: z.strictObject({ name: VmIdSchema }),
       response: { 101: z.undefined().describe("The WebSocket is open."), ...REFUSALS },
     },
     // Browsers let any page open a WebSocket to any origin.
-    preValidation: [requireSameOrigin, requireScreenOperator, requireUpgrade],
+    preValidation: [requireSameOrigin, requireVmOperator, requireUpgrade],
     handler: (request, reply) => {
-      const { queries, record, screens, sessions } = app.backend;
+      const { audit, queries, screens } = app.backend;
       const [{ by }, from, vm] = [callerOf(request), request.ip, request.query.name];
-      const session = sessions.read(request.headers.cookie);
       void reply.hijack();
       screens.accept(request.raw, {
-        session,
-        checkLogin: () => requireScreenOperator(request),
+        checkLogin: () => refreshLogin(request).then(() => requireVmOperator(request)),
         open: async () => {
           const screen = await queries.screen(vm);
           const message = `${by} opened the screen of ${vm} on node ${screen.node}, from ${from}.`;
           // With a fact `vm`, a reconnect would count as an order, and take the VM out of its failover's incident.
-          record({ code: "CONSOLE_SCREEN", message, facts: { by, from, screen: vm } });
+          const record: AuditRecord = { code: "CONSOLE_SCREEN", message, facts: { by, from, screen: vm } };
+          if (audit.wouldOmit(record)) {
+            void screen.close();
+            throw new QuorateError(
+              "ALREADY_RUNNING",
+              `${by} has opened too many screens.`,
+              "Try again in a minute.",
+            );
+          }
+          audit.recordOrCount(record);
           return screen;
         },
       });

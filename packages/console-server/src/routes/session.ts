@@ -40,7 +40,11 @@ export const sessionRoutes: FastifyPluginAsyncZod = async (app) => {
     handler: ({ body, ip }, reply) => {
       const { session, cookie } = app.backend.sessions.login(body.secret);
       const message = `${session.by} logged in to the console of this node, from ${ip}.`;
-      app.backend.record({ code: "CONSOLE_LOGIN", message, facts: { by: session.by, from: ip } });
+      app.backend.audit.recordOrCount({
+        code: "CONSOLE_LOGIN",
+        message,
+        facts: { by: session.by, from: ip, role: session.role },
+      });
       void reply.header("set-cookie", withSecureFlag(cookie));
       return session;
     },
@@ -51,14 +55,19 @@ export const sessionRoutes: FastifyPluginAsyncZod = async (app) => {
     url: "/session",
     schema: {
       operationId: "logout",
-      summary: "Logs out",
+      summary: "Ends the login on all hosts",
       response: { 204: z.undefined().describe("The cookie is gone.") },
     },
     preValidation: requireSameOrigin,
-    handler: ({ headers }, reply) => {
-      const session = app.backend.sessions.read(headers.cookie);
-      if (session !== null) app.backend.screens.onLogout(session);
-      return reply.code(204).header("set-cookie", withSecureFlag(app.backend.sessions.logout())).send();
+    handler: async ({ headers, ip }, reply) => {
+      const { audit, sessions } = app.backend;
+      const ended = await sessions.logout(headers.cookie);
+      if (ended !== null) {
+        const [{ by }, nodes] = [ended.session, ended.unconfirmed.map((id) => `node ${id}`).join(", ")];
+        const message = `${by} logged out of the console, from ${ip}.${nodes === "" ? "" : ` Not confirmed yet by ${nodes}.`}`;
+        audit.recordOrCount({ code: "CONSOLE_LOGOUT", message, facts: { by, from: ip } });
+      }
+      return reply.code(204).header("set-cookie", withSecureFlag(sessions.deletion)).send();
     },
   });
 };

@@ -1,11 +1,10 @@
 import type { FastifyPluginAsyncZod } from "fastify-type-provider-zod";
 import { z } from "zod";
-import { SECURITY_HEADERS } from "../guards.ts";
+import { refreshLogin, requireReader, SECURITY_HEADERS } from "../guards.ts";
 import { REFUSALS } from "./responses.ts";
 
 const EVENT_STREAM = "text/event-stream";
-/** On a cluster address a stream ends after this time. The browser reconnects, and its session is checked again. */
-const SESSION_CHECK_MS = 60_000;
+const LOGIN_CHECK_MS = 1000;
 
 const DESCRIPTION = [
   "Server-sent events. After a cut, `Last-Event-ID` brings the decisions that were missed.",
@@ -29,15 +28,17 @@ export const streamRoutes: FastifyPluginAsyncZod = async (app) => {
         ...REFUSALS,
       },
     },
-    handler: ({ headers }, reply) => {
+    handler: (request, reply) => {
       const { streams } = app.backend;
       streams.assertBelowLimit();
       const response = reply.hijack().raw;
       // A client that left while the console was loading would otherwise count against the limit for ever.
       if (response.destroyed) return;
       response.writeHead(200, { ...SECURITY_HEADERS, "content-type": EVENT_STREAM });
-      streams.open(response, String(headers["last-event-id"] ?? ""));
-      if (app.listenerKind === "address") setTimeout(() => response.end(), SESSION_CHECK_MS).unref();
+      streams.open(response, String(request.headers["last-event-id"] ?? ""));
+      const check = () => refreshLogin(request).then(() => requireReader(request));
+      const timer = setInterval(() => void check().catch(() => response.destroy()), LOGIN_CHECK_MS);
+      response.on("close", () => clearInterval(timer));
     },
   });
 };

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import { QuorateError } from "@quorate/contracts";
-import { failureJson, type RemoteScreen, type Session } from "@quorate/queries";
+import { failureJson, type RemoteScreen } from "@quorate/queries";
 import { type WebSocket, WebSocketServer } from "ws";
 import { relay } from "./relay.ts";
 
@@ -12,9 +12,7 @@ const UNREAD_LIMIT_BYTES = 1024 * 1024;
 /** A still picture causes no traffic, so only a ping shows that a browser has vanished. */
 const PING_MS = 30_000;
 
-export interface ScreenUser {
-  /** Null for a program that sends a token. */
-  readonly session: Session | null;
+interface ScreenUser {
   /** Throws once the user may not see screens any more. */
   checkLogin(): Promise<void>;
   open(): Promise<RemoteScreen>;
@@ -27,7 +25,7 @@ export class Screens {
     clientTracking: false,
     maxPayload: MESSAGE_LIMIT_BYTES,
   });
-  readonly #users = new Map<WebSocket, ScreenUser>();
+  readonly #sockets = new Set<WebSocket>();
 
   accept(request: IncomingMessage, user: ScreenUser): void {
     this.#server.handleUpgrade(request, request.socket, Buffer.alloc(0), (socket) => {
@@ -40,25 +38,19 @@ export class Screens {
     });
   }
 
-  /** A logout only deletes the browser's cookie, and an open screen's copy of it would stay valid. */
-  onLogout({ by, untilMs }: Session): void {
-    for (const [socket, { session }] of this.#users)
-      if (session?.by === by && session.untilMs === untilMs) closeWith(socket, loginEnded());
-  }
-
   async #show(socket: WebSocket, user: ScreenUser): Promise<void> {
-    if (this.#users.size >= SCREENS_LIMIT) {
+    if (this.#sockets.size >= SCREENS_LIMIT) {
       const message = `${SCREENS_LIMIT} screens are open in this node's console already.`;
       throw new QuorateError("ALREADY_RUNNING", message, "Close one, or open the console of another node.");
     }
-    this.#users.set(socket, user);
+    this.#sockets.add(socket);
     const check = () => void user.checkLogin().catch(() => closeWith(socket, loginEnded()));
     const timers = [setInterval(check, LOGIN_CHECK_MS), endWhenSilent(socket)];
     try {
       await relay(socket, await user.open());
     } finally {
       for (const timer of timers) clearInterval(timer);
-      this.#users.delete(socket);
+      this.#sockets.delete(socket);
     }
   }
 }

@@ -1,3 +1,4 @@
+import { mayOperateVms, ROLE_RIGHTS } from "@quorate/contracts/console-roles";
 import type { HostNames } from "@quorate/contracts/host-names";
 import { useEffect, useRef } from "preact/hooks";
 import { machines } from "../feed.ts";
@@ -10,7 +11,7 @@ import { stateOf, toneOfVm } from "../vm/state.ts";
 import { WithCode } from "../with-code.tsx";
 import { type ScreenState, useScreen } from "./use-screen.ts";
 
-/** Shows a VM's screen to an operator. */
+/** Shows a VM's screen to a user whose role allows it. */
 export function ScreenPage({ vm }: { vm: string }) {
   const line = machines.value?.machines.find((each) => each.vm === vm);
   const hosts = hostNames.value.keeping([vm]);
@@ -26,10 +27,10 @@ export function ScreenPage({ vm }: { vm: string }) {
         </h1>
         {line !== undefined && <Marked tone={toneOfVm(line)} text={stateOf(line, hosts)} />}
       </header>
-      {user === null && <p>Log in as an operator to see the screen.</p>}
+      {user === null && <p>Log in as an operator or a vm-operator to see the screen.</p>}
       {user === null && <LoginForm />}
-      {user?.role === "viewer" && <p>{user.by} is a viewer. Only operators may see a VM's screen.</p>}
-      {user?.role === "operator" && <Screen vm={vm} host={host.current} hosts={hosts} />}
+      {user !== null && !mayOperateVms(user.role) && <p>{`${user.by} ${ROLE_RIGHTS[user.role]}.`}</p>}
+      {user !== null && mayOperateVms(user.role) && <Screen vm={vm} host={host.current} hosts={hosts} />}
     </section>
   );
 }

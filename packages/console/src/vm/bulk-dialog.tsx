@@ -6,7 +6,7 @@ import { freshness, machines } from "../feed.ts";
 import { plural } from "../format.ts";
 import { hostNames } from "../hosts.ts";
 import { LoginForm } from "../login.tsx";
-import { session } from "../session.ts";
+import { isOffered, session } from "../session.ts";
 import { type BulkAction, restartWarning, roundsOf, whySkipped } from "./bulk.ts";
 import { bulk, runBulk } from "./bulk-results.tsx";
 
@@ -53,19 +53,21 @@ export function BulkActions({ lines, status, onRun }: BulkProps) {
       <span class="faint" aria-live="polite">
         {lines.length} selected
       </span>
-      {Object.entries(VERBS).map(([verb, { title }]) => (
-        // A disabled button would lose the focus, which returns to it when the dialog closes.
-        <button
-          key={verb}
-          type="button"
-          aria-disabled={!isPossible}
-          onClick={() => {
-            if (isPossible) request.value = { verb: verb as Verb, lines };
-          }}
-        >
-          {title}
-        </button>
-      ))}
+      {Object.entries(VERBS)
+        .filter(([verb]) => isOffered(verb))
+        .map(([verb, { title }]) => (
+          // A disabled button would lose the focus, which returns to it when the dialog closes.
+          <button
+            key={verb}
+            type="button"
+            aria-disabled={!isPossible}
+            onClick={() => {
+              if (isPossible) request.value = { verb: verb as Verb, lines };
+            }}
+          >
+            {title}
+          </button>
+        ))}
       <Dialog
         title={asked === null ? "" : `${VERBS[asked.verb].title} the selected VMs`}
         isOpen={asked !== null}
@@ -109,6 +111,7 @@ function Confirmation({
   };
   return (
     <ActionForm
+      action={verb}
       title={title}
       phrase={phrase}
       isValid={names.length > 0 && (verb !== "vm.move" || to !== "")}

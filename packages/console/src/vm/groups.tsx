@@ -4,6 +4,7 @@ import { groupSubject, PLACEMENTS } from "../choices.ts";
 import { freshness, machines } from "../feed.ts";
 import { failureLine, hostNames } from "../hosts.ts";
 import { Marked } from "../mark.tsx";
+import { OperatorLink } from "../operator-link.tsx";
 import { linkTo } from "../route.ts";
 import { VmLinks } from "./links.tsx";
 import { NoVms } from "./table.tsx";
@@ -26,12 +27,12 @@ export function Groups({ status }: { status: Status }) {
         </h1>
         {hasVms && (
           <p class="choices">
-            <a class="button" href={linkTo({ do: "rebalance" })}>
+            <OperatorLink class="button" href={linkTo({ do: "rebalance" })}>
               Rebalance
-            </a>
-            <a class="button" href={linkTo({ do: "group" })}>
+            </OperatorLink>
+            <OperatorLink class="button" href={linkTo({ do: "group" })}>
               Add a group
-            </a>
+            </OperatorLink>
           </p>
         )}
       </header>
@@ -80,9 +81,12 @@ function Row({ group }: { group: ListedGroup }) {
         )}
       </td>
       <td>
-        <a aria-label={`Edit the group of ${members.join(", ")}`} href={linkTo({ do: groupSubject(group) })}>
+        <OperatorLink
+          aria-label={`Edit the group of ${members.join(", ")}`}
+          href={linkTo({ do: groupSubject(group) })}
+        >
           Edit
-        </a>
+        </OperatorLink>
       </td>
     </tr>
   );

@@ -1,3 +1,4 @@
+import { mayOperateVms } from "@quorate/contracts/console-roles";
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { Status, VmDetails, VmLine } from "@quorate/queries";
 import { useAnswer, queryOf } from "../api.ts";
@@ -8,6 +9,7 @@ import { memoryText, plural, sentence } from "../format.ts";
 import { failureLine, hostNames } from "../hosts.ts";
 import { Marked } from "../mark.tsx";
 import { linkTo, pageLink } from "../route.ts";
+import { isOffered, session } from "../session.ts";
 import { WithCode } from "../with-code.tsx";
 import { Disks, Nics } from "./devices.tsx";
 import { IfItsHostFails } from "./failover.tsx";
@@ -57,14 +59,18 @@ interface VmProps {
 function Actions({ line, status, hosts }: VmProps) {
   return (
     <div class="choices" role="group" aria-label="Actions">
-      <a class="button" href={pageLink("screen", { vm: line.vm })}>
-        Show its screen
-      </a>
-      {choicesForVm(line, status, hosts).map(({ title }) => (
-        <a key={title} class="button" href={linkTo({ do: `vm:${line.vm}`, choice: title })}>
-          {title}
+      {(session.value === null || mayOperateVms(session.value.role)) && (
+        <a class="button" href={pageLink("screen", { vm: line.vm })}>
+          Show its screen
         </a>
-      ))}
+      )}
+      {choicesForVm(line, status, hosts)
+        .filter(({ action }) => isOffered(action["action"] ?? ""))
+        .map(({ title }) => (
+          <a key={title} class="button" href={linkTo({ do: `vm:${line.vm}`, choice: title })}>
+            {title}
+          </a>
+        ))}
     </div>
   );
 }

@@ -8,6 +8,7 @@ import { memoryText, plural, sentence } from "../format.ts";
 import { hostNames } from "../hosts.ts";
 import { Marked } from "../mark.tsx";
 import { memo } from "../memo.ts";
+import { OperatorLink } from "../operator-link.tsx";
 import { at, go, linkTo, vmLink } from "../route.ts";
 import { BulkActions } from "./bulk-dialog.tsx";
 import { BulkResults } from "./bulk-results.tsx";
@@ -46,12 +47,12 @@ export function VmTable({ status }: { status: Status }) {
         </h1>
         {all !== undefined && (
           <p class="choices">
-            <a class="button" href={linkTo({ do: "rebalance" })}>
+            <OperatorLink class="button" href={linkTo({ do: "rebalance" })}>
               Rebalance
-            </a>
-            <a class="button" href={linkTo({ do: "define" })}>
+            </OperatorLink>
+            <OperatorLink class="button" href={linkTo({ do: "define" })}>
               Add a VM
-            </a>
+            </OperatorLink>
           </p>
         )}
       </header>

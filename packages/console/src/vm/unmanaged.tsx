@@ -4,6 +4,7 @@ import { useAnswer } from "../api.ts";
 import { freshness, machines } from "../feed.ts";
 import { memoryText, plural } from "../format.ts";
 import { failureLine, hostNames } from "../hosts.ts";
+import { OperatorLink } from "../operator-link.tsx";
 import { at, linkTo } from "../route.ts";
 
 const POLL_INTERVAL_MS = 30_000;
@@ -69,9 +70,9 @@ function Table({ domains, hosts }: { domains: UnmanagedVms["domains"]; hosts: Ho
                 </td>
                 <td class="wide">
                   {problem ?? (
-                    <a aria-label={`Adopt ${name}`} href={linkTo({ do: `adopt:${node}:${name}` })}>
+                    <OperatorLink aria-label={`Adopt ${name}`} href={linkTo({ do: `adopt:${node}:${name}` })}>
                       Adopt
-                    </a>
+                    </OperatorLink>
                   )}
                 </td>
               </tr>

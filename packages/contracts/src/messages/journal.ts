@@ -5,6 +5,7 @@
  */
 import { z } from "zod";
 import { BootIdSchema, MicrosecondsSchema, TermSchema } from "./voter-state.ts";
+import { AUDIT_CODES } from "../audit.ts";
 import { NodeIdSchema } from "../cluster-config.ts";
 
 const FactSchema = z.union([z.string(), z.number(), z.boolean(), z.null()]);
@@ -59,6 +60,15 @@ export const ToJournalSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("decision"), decision: DecisionSchema }),
   /** The CLI asks for the decisions that are not on disk yet. */
   z.object({ kind: z.literal("ask") }),
+  /** The CLI adds to the audit trail. The reply is `end`; an older journal closes the connection instead. */
+  z.object({
+    kind: z.literal("audit"),
+    record: z.object({
+      code: z.enum(AUDIT_CODES),
+      message: DecisionSchema.shape.message,
+      facts: DecisionSchema.shape.facts,
+    }),
+  }),
 ]);
 export type ToJournal = z.infer<typeof ToJournalSchema>;
 

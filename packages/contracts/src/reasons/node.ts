@@ -102,8 +102,38 @@ export const JOURNAL_DECISIONS = {
   },
   CONSOLE_SCREEN: {
     weight: "notable",
-    rule: "A VM's screen gives control of its guest, so only operators may open it, and the journal names each one.",
-    otherwise: "Without an operator's login or token, the screen would not have been opened.",
+    rule: "A VM's screen gives control of its guest, so viewers may not open it, and the journal names each user who does.",
+    otherwise: "Without the role `vm-operator` or `operator`, the screen would not have been opened.",
+  },
+  CONSOLE_LOGOUT: {
+    weight: "detail",
+    rule: "A logout ends the login on every host, and the audit trail records it.",
+    otherwise: "Without a logout, the login would have lasted 12 hours.",
+  },
+  LOGIN_FAILED: {
+    weight: "detail",
+    rule: "The audit trail records a link or token that was not accepted, but never its text.",
+    otherwise: "A valid link or token would have been accepted.",
+  },
+  REQUEST_REFUSED: {
+    weight: "detail",
+    rule: "The audit trail records a request that lacked a login or a right, and an action that was not run.",
+    otherwise: "A valid request of a user with that right would have been carried out.",
+  },
+  COMMAND_GIVEN: {
+    weight: "detail",
+    rule: "The audit trail records a command that can change the cluster, on the host where it is typed, before it runs.",
+    otherwise: "A command that only reads would not have been recorded.",
+  },
+  COMMAND_SUCCEEDED: {
+    weight: "detail",
+    rule: "The audit trail records how each command ended.",
+    otherwise: "If the command had been killed, its end would not have been recorded.",
+  },
+  COMMAND_FAILED: {
+    weight: "detail",
+    rule: "The audit trail records a command that was refused or failed, with its exit code.",
+    otherwise: "With exit code 0, the command would have been recorded as a success.",
   },
   INCIDENT_OPENED: {
     weight: "detail",

@@ -18,7 +18,16 @@ const WHOLE = new Set(["cluster_ip", "managed_service", "ihttpd", "paths"]);
  * These are never restored. The hosts and their votes belong to the running cluster, and a revoked token must stay
  * revoked.
  */
-const NEVER = new Set(["nodelist", "quorum", "witness", "totem", "bus", "automation", "console.token"]);
+const NEVER = new Set([
+  "nodelist",
+  "quorum",
+  "witness",
+  "totem",
+  "bus",
+  "automation",
+  "console.token",
+  "console.limited_token",
+]);
 /** These keys of `machines.vm` refer to hosts. */
 const OF_HOSTS = new Set([...ruleKeysOfKind("nodes"), "failback"]);
 

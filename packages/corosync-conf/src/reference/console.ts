@@ -1,4 +1,35 @@
+import { CONSOLE_ROLES } from "@quorate/contracts";
 import type { ReferenceKey } from "./types.ts";
+
+function tokenKeys(section: string, roles: readonly string[], aboutRoles: string): ReferenceKey[] {
+  return [
+    {
+      section,
+      key: "name",
+      type: { kind: "name" },
+      use: "honoured",
+      defaultDescription: "none: needed in each section",
+      description: "Whose token it is; the journal names that user with each command.",
+    },
+    {
+      section,
+      key: "role",
+      type: { kind: "word", words: roles },
+      use: "honoured",
+      default: "viewer",
+      description: aboutRoles,
+    },
+    {
+      section,
+      key: "fingerprint",
+      type: { kind: "pattern", name: "a SHA-256", pattern: /^[0-9a-f]{64}$/, rule: "64 hexadecimal digits" },
+      use: "honoured",
+      defaultDescription: "none: needed in each section",
+      description:
+        "The token's SHA-256. Written by `quorate token create`; the token itself is stored nowhere.",
+    },
+  ];
+}
 
 /** The keys of the `console` section, which controls remote access. */
 export const CONSOLE_KEYS: readonly ReferenceKey[] = [
@@ -11,29 +42,22 @@ export const CONSOLE_KEYS: readonly ReferenceKey[] = [
     description:
       "TCP port on which the master serves the console on each cluster address, with HTTPS and a login. 0: only on the hosts' loopback addresses.",
   },
+  ...tokenKeys(
+    "console.token",
+    ["viewer", "operator"],
+    "A `viewer` may only look; an `operator` may change everything, like root.",
+  ),
+  ...tokenKeys(
+    "console.limited_token",
+    CONSOLE_ROLES,
+    "As in `token`. A `vm-operator` may start, stop, restart and move VMs, and use their screens.",
+  ),
   {
-    section: "console.token",
-    key: "name",
-    type: { kind: "name" },
+    section: "console.limited_token",
+    key: "expires",
+    type: { kind: "instant" },
     use: "honoured",
-    defaultDescription: "none: needed in each section",
-    description: "Whose token it is; the journal names that user with each command.",
-  },
-  {
-    section: "console.token",
-    key: "role",
-    type: { kind: "word", words: ["viewer", "operator"] },
-    use: "honoured",
-    default: "viewer",
-    description: "A `viewer` may only look; an `operator` may change things.",
-  },
-  {
-    section: "console.token",
-    key: "fingerprint",
-    type: { kind: "pattern", name: "a SHA-256", pattern: /^[0-9a-f]{64}$/, rule: "64 hexadecimal digits" },
-    use: "honoured",
-    defaultDescription: "none: needed in each section",
-    description:
-      "The token's SHA-256. Written by `quorate token create`; the token itself is stored nowhere.",
+    defaultDescription: "never",
+    description: "When the token and its logins end, by each host's clock.",
   },
 ];

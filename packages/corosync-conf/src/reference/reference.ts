@@ -87,6 +87,11 @@ export const REFERENCE_SECTIONS: readonly ReferenceSection[] = [
     "honoured",
     "Who may use it there: one section for each. `quorate token` writes them.",
   ),
+  repeatable(
+    "console.limited_token",
+    "honoured",
+    "A token that expires or has the role `vm-operator`. Earlier versions skip this section, so they do not accept the token.",
+  ),
   section("bus", "honoured", "The message servers."),
   section("paths", "honoured", "Files outside of the run directory."),
   section("automation", "honoured", "Whether failover is automatic."),

@@ -1,6 +1,7 @@
-import type { ClusterConfig, ConsoleConfig, ConsoleToken } from "@quorate/contracts";
+import { type ClusterConfig, CONSOLE_ROLES, type ConsoleConfig, type ConsoleToken } from "@quorate/contracts";
 import type { ConfSection } from "../syntax/document.ts";
 import { sectionsNamed } from "../syntax/document.ts";
+import { tokenSections } from "../token-sections.ts";
 import type { Findings } from "./findings.ts";
 import { TypedSection } from "./typed-section.ts";
 
@@ -22,22 +23,28 @@ export function readConsole(
     const what = `the managed service and the console have the same port ${port}`;
     findings.error(given?.position ?? typed.position, what, "write another port, 7443 for example");
   }
-  const tokens = sections
-    .flatMap((section) => sectionsNamed(section, "token"))
-    .flatMap((section): ConsoleToken[] => {
-      const token = new TypedSection("console.token", [section], findings, section);
-      const [name, fingerprint] = [token.string("name"), token.string("fingerprint")];
-      for (const key of ["name", "fingerprint"]) {
-        if (token.isWritten(key)) continue;
-        findings.error(
-          section,
-          `the token has no ${key}`,
-          "delete it, and create a new one: quorate token create NAME",
-        );
-      }
-      if (name === undefined || fingerprint === undefined) return [];
-      const role = token.stringOrDefault("role").value === "operator" ? "operator" : "viewer";
-      return [{ name: name.value, role, fingerprint: fingerprint.value }];
-    });
+  const tokens = sections.flatMap(tokenSections).flatMap((section): ConsoleToken[] => {
+    const token = new TypedSection(`console.${section.name}`, [section], findings, section);
+    const [name, fingerprint] = [token.string("name"), token.string("fingerprint")];
+    for (const key of ["name", "fingerprint"]) {
+      if (token.isWritten(key)) continue;
+      findings.error(
+        section,
+        `the token has no ${key}`,
+        "delete it, and create a new one: quorate token create NAME",
+      );
+    }
+    if (name === undefined || fingerprint === undefined) return [];
+    const role = CONSOLE_ROLES.find((each) => each === token.stringOrDefault("role").value) ?? "viewer";
+    const expires = token.isWritten("expires") ? token.string("expires")?.value : undefined;
+    return [
+      {
+        name: name.value,
+        role,
+        fingerprint: fingerprint.value,
+        ...(expires === undefined ? {} : { expires }),
+      },
+    ];
+  });
   return { port, tokens };
 }

@@ -2,6 +2,7 @@ import { beforeAll, expect, it } from "vitest";
 import { z } from "zod";
 import type { DebianHost } from "../../src/debian/debian-host.ts";
 import type { DebianHosts } from "../../src/debian/debian-hosts.ts";
+import { checkConsoleAccess } from "./console-access.ts";
 import { addService, firstCluster, untilConverged } from "./stock-cluster.ts";
 
 /** An additional host, which is initially off. */
@@ -34,6 +35,9 @@ export function describeManual(bed: () => DebianHosts): void {
     expect(answer?.host).toBe(await untilConverged(cluster));
     expect(observer.failure).toBeNull();
   });
+
+  it("end a login on another host, and copy the audit trail to journald", () =>
+    checkConsoleAccess(hosts.host(2), hosts.host(4)));
 
   it("add a node, and remove it", async () => {
     const [first] = cluster;

@@ -93,7 +93,7 @@ describe.runIf(process.arch === "x64")("screens and adoption in the console", ()
         await page.goto(`https://${VIP}:7443/#page=screen&vm=vm2&login=${token.trim()}`);
         return page;
       };
-      await (await logIn("viewer")).getByText("Only operators may see").waitFor();
+      await (await logIn("viewer")).getByText("may only look").waitFor();
       await shows(await logIn("operator"), "blue");
     });
   });

@@ -4,7 +4,9 @@ import { type Issuer, issuerOf, quotedForShell } from "@quorate/contracts";
 import { issuerFromEnvironment, responsibleUser, processFacts } from "./issuer.ts";
 
 /** The commands whose arguments are secret. */
-const WITH_SECRETS: readonly string[] = ["quorate join", "quorate witness join"];
+const WITH_SECRETS = /^quorate (?:witness )?join$/;
+/** The program that `vm hold` runs may be given a disk's passphrase, and a refused setting may be a password. */
+const SECRET_OPTION = /((?:^|[,.])(?:data|passw(?:or)?d|key)=).*|("(?:data|password|key)"\s*:).*/s;
 /** These options only locate the node, so they are left out of the recorded command. */
 const PATH_OPTIONS: readonly string[] = ["--run-dir", "--state-dir"];
 
@@ -51,11 +53,13 @@ export function person(environment: NodeJS.ProcessEnv = process.env): string {
 /** Formats the command line so that it could be typed again, with secrets masked. */
 export function commandText(args: readonly string[]): string {
   const parts = ["quorate"];
+  let hasSecrets = false;
   for (let index = 0; index < args.length; index++) {
     const arg = args[index] ?? "";
     if (PATH_OPTIONS.includes(arg)) index += 1;
     else if (PATH_OPTIONS.every((option) => !arg.startsWith(`${option}=`)))
-      parts.push(WITH_SECRETS.includes(parts.slice(0, 4).join(" ")) ? "…" : quotedForShell(arg));
+      parts.push(hasSecrets && arg !== "--json" ? "…" : quotedForShell(arg.replace(SECRET_OPTION, "$1$2…")));
+    hasSecrets ||= parts.length <= 3 && WITH_SECRETS.test(parts.join(" "));
   }
   return parts.join(" ");
 }

@@ -5,6 +5,7 @@ import {
   type Decision,
   type FromJournal,
   JOURNAL_LINE_LIMIT_BYTES,
+  type Reason,
   ToJournalSchema,
 } from "@quorate/contracts";
 import type { Logger } from "@quorate/runtime";
@@ -18,10 +19,12 @@ export class JournalSocket {
   readonly #server: Server;
   readonly #intake: Intake;
   readonly #logger: Logger;
+  readonly #record: (reason: Reason) => void;
   readonly #sockets = new Set<Socket>();
   #refused = 0;
 
-  constructor(intake: Intake, logger: Logger) {
+  constructor(intake: Intake, logger: Logger, record: (reason: Reason) => void) {
+    this.#record = record;
     this.#intake = intake;
     this.#logger = logger;
     this.#server = createServer((socket) => this.#onConnection(socket));
@@ -91,6 +94,10 @@ export class JournalSocket {
         return true;
       case "ask":
         for (const decision of this.#intake.waiting) send(socket, unwritten(decision));
+        send(socket, { kind: "end", problem: this.#intake.problem });
+        return true;
+      case "audit":
+        this.#record(data.record);
         send(socket, { kind: "end", problem: this.#intake.problem });
         return true;
       default:

@@ -35,7 +35,7 @@ import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { retryTransient } from "../../retry.ts";
 import { requireVmRules } from "../rules/feature.ts";
-import { requireRoutes } from "./require-routes.ts";
+import { requireFeatures } from "./require-features.ts";
 import { applicable, type Configuration, refuseRevokedKeys, type Replacement } from "./revocations.ts";
 
 const STATUS_LIMIT_MS = 1000;
@@ -140,7 +140,7 @@ export async function propose(
       if (!keepsRules) await requireVmRules(bus, nodeId, { before, after });
       if (replacesFile)
         await refuseRevokedKeys(after, before, (key) => wasKeyListed(bus, nodeId, before, key));
-      await requireRoutes(bus, before, after);
+      await requireFeatures(bus, before, after);
       const proposal = { base, text, reason: issuedBy(reason, issuer()) };
       const answer = await bus.request("config-distributor", "propose", nodeId, proposal, PROPOSE_LIMIT_MS);
       return committedResult(base, answer.ref, reason);

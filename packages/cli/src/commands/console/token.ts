@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from "node:crypto";
 import { locateNode, type NodeDirs, runningConfiguration } from "@quorate/queries";
-import { type ConsoleToken, QuorateError } from "@quorate/contracts";
+import { type ConsoleToken, hasExpired, QuorateError } from "@quorate/contracts";
 import { addConsoleToken, removeConsoleToken } from "@quorate/corosync-conf";
 import type { CommandResult } from "../../output.ts";
 import { formatTable } from "../../table.ts";
@@ -11,6 +11,7 @@ export async function createToken(
   paths: NodeDirs,
   name: string,
   role: ConsoleToken["role"],
+  lifetimeMs: number | undefined,
 ): Promise<CommandResult> {
   if (tokensOf(paths).some((token) => token.name === name)) {
     const hint = `Choose another name, or revoke the old one: quorate token revoke ${name}`;
@@ -18,12 +19,14 @@ export async function createToken(
   }
   const token = randomBytes(24).toString("base64url");
   const fingerprint = createHash("sha256").update(token).digest("hex");
-  const message = `${name} may use the console as ${role}.`;
+  const expiry = lifetimeMs === undefined ? {} : { expires: new Date(Date.now() + lifetimeMs).toISOString() };
+  const until = expiry.expires === undefined ? "" : ` until ${expiry.expires}`;
+  const message = `${name} may use the console as ${role}${until}.`;
   const { json, text } = await propose(paths, { code: "operator_token", message }, ({ document }) =>
-    addConsoleToken(document, { name, role, fingerprint }),
+    addConsoleToken(document, { name, role, fingerprint, ...expiry }),
   );
   return {
-    json: { ...(json as object), name, role, token },
+    json: { ...(json as object), name, role, ...expiry, token },
     text: `${text}The token, which is shown only once:\n${token}\n`,
   };
 }
@@ -38,11 +41,20 @@ export async function revokeToken(paths: NodeDirs, name: string): Promise<Comman
 }
 
 export async function listTokens(paths: NodeDirs): Promise<CommandResult> {
-  const json = tokensOf(paths).map(({ name, role }) => ({ name, role }));
-  const rows = json.map(({ name, role }) => [name, role]);
+  const json = tokensOf(paths).map((token) => ({
+    name: token.name,
+    role: token.role,
+    expires: token.expires ?? null,
+    hasExpired: hasExpired(token, Date.now()),
+  }));
+  const rows = json.map((each) => [
+    each.name,
+    each.role,
+    `${each.expires ?? "never"}${each.hasExpired ? " (expired)" : ""}`,
+  ]);
   return {
     json,
-    text: json.length === 0 ? "There are no tokens.\n" : formatTable([["NAME", "ROLE"], ...rows]),
+    text: json.length === 0 ? "There are no tokens.\n" : formatTable([["NAME", "ROLE", "EXPIRES"], ...rows]),
   };
 }
 

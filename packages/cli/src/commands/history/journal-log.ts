@@ -10,7 +10,7 @@ import {
   runningConfiguration,
 } from "@quorate/queries";
 import { peerOf } from "@quorate/queries/incidents";
-import type { DecisionWeight } from "@quorate/contracts";
+import { AUDIT_CODES, type DecisionWeight } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { type Output, colorsFor } from "../../output.ts";
 import type { Colors } from "../status/status-text.ts";
@@ -23,6 +23,8 @@ export interface JournalLogOptions {
   node?: string | undefined;
   services: readonly string[];
   level: DecisionWeight;
+  /** Shows the audit trail, whatever the weight of its rows. */
+  audit?: boolean | undefined;
   follow?: boolean | undefined;
   json?: boolean | undefined;
 }
@@ -43,10 +45,11 @@ export async function showJournal(
   const config = runningConfiguration(where.stateDir);
   const node = options.node === undefined ? null : nodeIdOf(options.node, config);
   const isWanted = (row: JournalRow) =>
-    LEVELS.indexOf(row.weight) >= LEVELS.indexOf(options.level) &&
+    (options.audit === true || LEVELS.indexOf(row.weight) >= LEVELS.indexOf(options.level)) &&
     (node === null || (peerOf(row) ?? row.node) === node);
   const query = {
-    limit: SCAN_ROWS,
+    limit: Math.max(SCAN_ROWS, options.limit),
+    ...(options.audit === true ? { codes: AUDIT_CODES } : {}),
     services: options.services,
     ...(options.sinceMs === undefined ? {} : { fromMs: options.sinceMs }),
   };

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { LogoutsSchema } from "../../console-logouts.ts";
 import { ConfigRefSchema, TermSchema } from "../voter-state.ts";
 import { NodeIdSchema } from "../../cluster-config.ts";
 import {
@@ -123,6 +124,11 @@ export const DISTRIBUTOR_REQUESTS = {
   decisions: verb(() => ({
     request: z.object({ fromMs: z.int(), untilMs: z.int() }),
     answer: answer({ nowMs: z.int(), decisions: z.array(DecisionSchema) }),
+  })),
+  /** Stores these logouts of the console, and returns all that this node has. Older versions do not answer. */
+  logouts: verb(() => ({
+    request: z.object({ logouts: LogoutsSchema }),
+    answer: answer({ logouts: LogoutsSchema }),
   })),
   history: verb(() => ({
     request: z.object({ limit: z.int().min(1).max(1000), hostKey: z.string().optional() }),

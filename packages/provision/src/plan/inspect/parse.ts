@@ -4,11 +4,12 @@ import {
   EvaluatorStateSchema,
   familyOf,
   FeatureInUseSchema,
+  limitedTokenInUse,
   MAINTENANCE_IN_USE,
   ROUTES_IN_USE,
   FencingNoteSchema,
 } from "@quorate/contracts";
-import { decodeText } from "@quorate/corosync-conf";
+import { decodeText, limitedTokenNames } from "@quorate/corosync-conf";
 import { z } from "zod";
 import type { ClusterStatus, HostFacts, Listener, NodeState, Unit } from "./facts.ts";
 import { InterfacesSchema, readInterfaces } from "./interfaces.ts";
@@ -120,7 +121,7 @@ export function readInspection(output: string, mark: string, nowMs: number): Hos
     hostsFile: decoded(part("hosts-file")) ?? "",
     sshNames: readSshNames(part("ssh-names")),
     claim: /\blladdr (\S+)/.exec(part("claim"))?.[1] ?? null,
-    status: readStatus(part("status")),
+    status: readStatus(part("status"), document),
   };
 }
 
@@ -148,7 +149,7 @@ function withoutDigestLine(text: string): string {
   return text.slice(text.indexOf("\n") + 1);
 }
 
-function readStatus(text: string): ClusterStatus | null {
+function readStatus(text: string, document: string | null): ClusterStatus | null {
   const status = readJson(StatusSchema, text);
   if (status === null) return null;
   const gapOf = (guarantee: string) =>
@@ -166,6 +167,7 @@ function readStatus(text: string): ClusterStatus | null {
       ...(status.machines?.featuresInUse ?? []),
       ...(status.clusterIp.routes === undefined ? [] : [ROUTES_IN_USE]),
       ...(status.maintenance?.state === "running" ? [MAINTENANCE_IN_USE] : []),
+      ...limitedTokenNames(document ?? "").map(limitedTokenInUse),
     ],
     fencingNotes: status.machines?.fencingNotes ?? [],
     startGuardGap: gapOf("start guard"),
