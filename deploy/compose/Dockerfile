@@ -4,15 +4,17 @@ ARG BASE=debian:12-slim
 ARG NODE=node:26-bookworm-slim
 
 FROM ${NODE} AS build
+# strip removes the debug symbols, which make up a fifth of the Node binary.
+RUN apt-get update && apt-get install -y --no-install-recommends binutils
 WORKDIR /opt/quorate
 COPY . .
-# The image gets only what is needed at run time: the bundles, their launchers and Node. The build's tools and caches are
-# removed in the same step, because Docker would otherwise copy all of them into a layer.
+# Another Node or nats-server from a directory of the checkout: --build-arg BUNDLE="--node DIRECTORY --nats-server DIRECTORY"
+ARG BUNDLE=
+# The image gets only the bundles, their launchers, Node and nats-server, with their notices and SBOM. The build's tools
+# and caches are removed in the same step, because Docker would otherwise copy all of them into a layer.
 RUN node deploy/setup/setup.mjs --build \
- && deploy/package/programs.sh /out \
+ && node deploy/package/image.ts /out $BUNDLE \
  && rm -rf node_modules .toolchain /root/.cache /root/.local /root/.npm
-# Debug symbols make up a fifth of the Node binary.
-RUN apt-get update && apt-get install -y --no-install-recommends binutils && strip /out/node
 
 FROM ${BASE}
 # Most fence agents call a program that their package only recommends: ipmitool or ssh. snmpget is left out because it
@@ -20,9 +22,10 @@ FROM ${BASE}
 # that keeps apt from choosing usrmerge, which also pulls in Perl.
 RUN echo 'path-exclude=/usr/lib/python3/dist-packages/botocore/data/*' > /etc/dpkg/dpkg.cfg.d/quorate \
  && apt-get update \
- && apt-get install -y --no-install-recommends fence-agents ipmitool iproute2 libatomic1 libvirt-clients nats-server nftables openssh-client perl-base usr-is-merged util-linux \
+ && apt-get install -y --no-install-recommends fence-agents ipmitool iproute2 libatomic1 libvirt-clients nftables openssh-client perl-base usr-is-merged util-linux \
  && rm -rf /var/lib/apt/lists/*
-COPY --from=build /out /opt/quorate
+COPY --from=build /out/programs /opt/quorate
+COPY --from=build /out/documents /usr/share/doc/quorate
 RUN ln -s /opt/quorate/packages/cli/bin/quorate /usr/local/bin/quorate \
  && ln -s quorate /usr/local/bin/corolistener \
  && ln -s quorate /usr/local/bin/corosync-quorumtool \

@@ -3,7 +3,8 @@ import { createHash } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join, relative } from "node:path";
 import { gzipSync } from "node:zlib";
-import type { Architecture } from "./node-release.ts";
+import type { Program } from "./component.ts";
+import type { Architecture } from "./elf.ts";
 import type { Release } from "./release.ts";
 import { FEATURES, pack, type Plan, saveIn, stage } from "./stage.ts";
 
@@ -19,9 +20,9 @@ export function debName(version: string, architecture: Architecture): string {
   return `quorate_${version}_${architecture}.deb`;
 }
 
-export async function buildDeb(plan: Plan, output: string): Promise<void> {
-  const { root, tree, architecture, release } = plan;
-  await stage(plan, "vendor-completions");
+export async function buildDeb(plan: Plan, output: string): Promise<Program[]> {
+  const { root, tree, release } = plan;
+  const bundled = await stage(plan, "vendor-completions");
   const save = saveIn.bind(null, tree);
   save("usr/share/doc/quorate/changelog.gz", gzipSync(changelog(release), { level: 9 }));
   save("usr/share/lintian/overrides/quorate", readFileSync(join(import.meta.dirname, "lintian-overrides")));
@@ -32,7 +33,7 @@ export async function buildDeb(plan: Plan, output: string): Promise<void> {
     return `${sum}  ${relative(tree, file)}\n`;
   });
   const kilobytes = files.reduce((sum, file) => sum + Math.ceil(statSync(file).size / 1024), 0);
-  save("DEBIAN/control", control(architecture, release, kilobytes));
+  save("DEBIAN/control", control(plan, kilobytes));
   save("DEBIAN/md5sums", sums.join(""));
   cpSync(join(import.meta.dirname, "maintainer-scripts"), join(tree, "DEBIAN"), { recursive: true });
   for (const [name, path] of Object.entries(CONFFILES))
@@ -40,21 +41,23 @@ export async function buildDeb(plan: Plan, output: string): Promise<void> {
   save("DEBIAN/conffiles", `${Object.values(CONFFILES).join("\n")}\n`);
   // xz would save a sixth of the size but take ten times as long.
   pack(plan, "dpkg-deb", ["--root-owner-group", "-Zgzip", "-z6", "--build", tree, output]);
+  return bundled;
 }
 
 /**
  * Generates the control file. It depends on the libraries that Node links against and the tools that Quorate calls.
  * libvirt is only suggested, because a VM host already has it.
  */
-function control(architecture: Architecture, { version }: Release, kilobytes: number): string {
+function control({ architecture, release, natsServer }: Plan, kilobytes: number): string {
+  const bus = natsServer === undefined ? "nats-server, " : "";
   return `Package: quorate
-Version: ${version}
+Version: ${release.version}
 Host-Keys: yes
 Features: ${FEATURES.join(" ")}
 Architecture: ${architecture}
 Maintainer: ${MAINTAINER}
 Installed-Size: ${kilobytes}
-Depends: iproute2, libatomic1, libc6 (>= 2.36), libgcc-s1, libstdc++6, nats-server, nftables (>= 1.0.6)
+Depends: iproute2, libatomic1, libc6 (>= 2.36), libgcc-s1, libstdc++6, ${bus}nftables (>= 1.0.6)
 Suggests: acl, dmsetup, drbd-utils, fence-agents, iputils-arping, libvirt-daemon-system, lvm2, nfs-common, nfs4-acl-tools, sg3-utils
 Section: admin
 Priority: optional

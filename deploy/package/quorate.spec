@@ -14,7 +14,7 @@ Release: 1
 Summary: High availability for virtual-machine hosts
 License: LicenseRef-Proprietary
 AutoReqProv: no
-Provides: bundled(nats-server) bundled(nodejs) %{features}
+Provides: %{bundled} %{features}
 Requires: glibc >= %{glibc_version}, libatomic, libgcc, libstdc++, iproute, nftables >= 1:1.0.6, systemd, util-linux
 Requires: perl-interpreter, perl(Errno), perl(Fcntl), perl(IO::Select), perl(IO::Socket::INET), perl(POSIX), perl(Socket)
 

@@ -1,6 +1,6 @@
 // Lays out the files that the Debian package and the RPM have in common.
 import { execFileSync } from "node:child_process";
-import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { cliOutput } from "../../packages/cli/src/index.ts";
@@ -10,11 +10,10 @@ import {
   ROUTES_FEATURE,
   VM_FEATURES,
 } from "../../packages/contracts/src/index.ts";
+import type { Program } from "./component.ts";
+import { type Contents, layOutContents } from "./contents.ts";
 import { documentationPages } from "./documentation.ts";
-import { copyright } from "./licences.ts";
 import { manualPages } from "./manual-pages.ts";
-import type { Architecture } from "./node-release.ts";
-import type { Release } from "./release.ts";
 
 export const FEATURES = [
   "host-keys",
@@ -29,20 +28,20 @@ const INTEGRATION = {
   "network-manager.conf": "usr/lib/NetworkManager/conf.d/50-quorate.conf",
 };
 
-export interface Plan {
-  root: string;
+export const DOC_DIRECTORY = "usr/share/doc/quorate";
+
+export interface Plan extends Contents {
   /** The directory to create. It must not exist yet. */
   tree: string;
-  /** The directory of the unpacked Node release for this architecture. */
-  node: string;
-  architecture: Architecture;
-  release: Release;
 }
 
-export async function stage({ root, tree, node, release }: Plan, zshDirectory: string): Promise<void> {
-  const programs = join(tree, "usr/lib/quorate");
-  mkdirSync(dirname(programs), { recursive: true });
-  execFileSync(join(import.meta.dirname, "programs.sh"), [programs, join(node, "bin/node")]);
+/** Returns the third-party programs that it has bundled. */
+export async function stage(plan: Plan, zshDirectory: string): Promise<Program[]> {
+  const { root, tree, release } = plan;
+  const bundled = layOutContents(plan, {
+    programs: join(tree, "usr/lib/quorate"),
+    documents: join(tree, DOC_DIRECTORY),
+  });
   const link = (path: string, to: string) => {
     mkdirSync(join(tree, dirname(path)), { recursive: true });
     symlinkSync(to, join(tree, path));
@@ -76,16 +75,15 @@ export async function stage({ root, tree, node, release }: Plan, zshDirectory: s
   for (const [name, path] of Object.entries(INTEGRATION))
     save(path, readFileSync(join(root, "deploy/integration", name)));
 
-  const docDirectory = "usr/share/doc/quorate";
-  cpSync(join(root, "docs"), join(tree, docDirectory), { recursive: true });
-  for (const [path, text] of documentationPages(root)) save(`${docDirectory}/${path}`, text);
-  cpSync(join(root, "deploy/monitoring"), join(tree, docDirectory, "examples"), { recursive: true });
-  cpSync(join(root, "deploy/ansible"), join(tree, docDirectory, "examples/ansible"), { recursive: true });
-  save(`${docDirectory}/examples/update`, readFileSync(join(root, "deploy/integration/update.sh")));
-  save(`${docDirectory}/examples/node.env`, readFileSync(join(units, "node.env.example")));
-  save(`${docDirectory}/copyright`, copyright(bundles(root), node));
+  cpSync(join(root, "docs"), join(tree, DOC_DIRECTORY), { recursive: true });
+  for (const [path, text] of documentationPages(root)) save(`${DOC_DIRECTORY}/${path}`, text);
+  cpSync(join(root, "deploy/monitoring"), join(tree, DOC_DIRECTORY, "examples"), { recursive: true });
+  cpSync(join(root, "deploy/ansible"), join(tree, DOC_DIRECTORY, "examples/ansible"), { recursive: true });
+  save(`${DOC_DIRECTORY}/examples/update`, readFileSync(join(root, "deploy/integration/update.sh")));
+  save(`${DOC_DIRECTORY}/examples/node.env`, readFileSync(join(units, "node.env.example")));
   mkdirSync(join(tree, "etc/quorate"), { recursive: true });
   mkdirSync(join(tree, "var/cache/quorate"), { recursive: true });
+  return bundled;
 }
 
 export function saveIn(tree: string, path: string, content: string | Uint8Array): void {
@@ -98,15 +96,4 @@ export function pack({ tree, release }: Plan, program: string, args: readonly st
   execFileSync("chmod", ["-R", "u=rwX,go=rX", tree]);
   const env = { ...process.env, SOURCE_DATE_EPOCH: String(release.epoch) };
   execFileSync(program, args, { env, stdio: ["ignore", "ignore", "pipe"] });
-}
-
-function bundles(root: string): string[] {
-  const services = readdirSync(join(root, "services")).sort();
-  const programs = ["packages/cli", "packages/console", ...services.map((name) => `services/${name}`)];
-  return programs.flatMap((program) => {
-    const directory = join(root, program, "dist");
-    return readdirSync(directory)
-      .filter((name) => name.endsWith(".js"))
-      .map((name) => join(directory, name));
-  });
 }

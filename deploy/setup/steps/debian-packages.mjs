@@ -95,7 +95,11 @@ export const scriptPackages = [
 ];
 
 /** The tools that `npm run package` needs besides dpkg. */
-export const packagingPackages = [{ name: "lowdown", why: "turns the manual into pages for `man`" }];
+export const packagingPackages = [
+  { name: "gpg", why: "signs the packages, if it is given a key" },
+  { name: "gpg-agent", why: "holds that key for gpg" },
+  { name: "lowdown", why: "turns the manual into pages for `man`" },
+];
 
 export const rpmPackages = [{ name: "rpm", why: "rpmbuild packs the RPM" }];
 

@@ -82,6 +82,8 @@ async function make({ suite, packages, later, target }) {
 export function sources(suite) {
   const targets = stdoutOf("apt-get", [
     "indextargets",
+    // Otherwise apt names only the mirrors whose lists it has fetched.
+    "--no-release-info",
     "--format",
     "$(COMPONENT) $(REPO_URI)",
     "Created-By: Packages",

@@ -78,6 +78,18 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     process.stdout.write(`context of ${size} MB, image of ${Math.round(Number(image) / 1e6)} MB\n`);
   });
 
+  it("has an SBOM and notices for the programs in the image", async () => {
+    const [first = 0] = cluster.ids;
+    const inImage = (command: string) =>
+      cluster.host(first).run(`docker run --rm --network none --entrypoint sh quorate -c '${command}'`);
+    const sbom = await inImage("cat /usr/share/doc/quorate/sbom.cdx.json");
+    for (const program of ["node", "bin/nats-server"])
+      expect(sbom).toContain((await inImage(`sha256sum /opt/quorate/${program}`)).slice(0, 64));
+    const headings = await inImage("grep ^==== /usr/share/doc/quorate/copyright");
+    for (const name of ["nodejs", "fastify", "@novnc/novnc", "nats-server", "golang.org/x/crypto"])
+      expect(headings).toContain(`==== ${name} `);
+  });
+
   it("starts without libvirt, with the address, the managed service and all five services ready", async () => {
     await cluster.follow("bridges");
     await cluster.follow("start");
