@@ -43,6 +43,7 @@ export const vmPackages = [
   { name: "qemu-block-extra", why: "QEMU's disks on iSCSI and in Ceph" },
   { name: "qemu-guest-agent", why: "runs in a guest, and answers its probe; never started on this computer" },
   { name: "qemu-system-x86", why: "runs the guests, without KVM" },
+  { name: "acl", why: "setfacl: a VM's access to backing images" },
   { name: "qemu-utils", why: "qemu-nbd: the disks in the lab's storage host" },
   { name: "systemd", why: "boots in a guest: the gates come before libvirt" },
   { name: "tgt", why: "an iSCSI target that redirects logins; none runs on this computer" },

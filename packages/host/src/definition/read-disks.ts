@@ -130,7 +130,8 @@ export function hostImagesOf(domain: Element): HostImage[] {
         "type",
       );
       const medium = writingOf(disk) === "none" ? { isMedium: true as const } : {};
-      return [{ path, type, isWritten, ...medium, ...(format ? { format } : {}) }];
+      const chain = child(source.parentNode as Element, "backingStore") && { hasBackingStore: true as const };
+      return [{ path, type, isWritten, ...medium, ...chain, ...(format ? { format } : {}) }];
     });
   });
 }

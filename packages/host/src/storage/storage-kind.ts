@@ -88,6 +88,8 @@ export interface HostImage {
   readonly isMedium?: true;
   /** Such as `qcow2`, if the definition says. */
   readonly format?: string;
+  /** Set if the definition names its backing image, or says that it has none. libvirt then ignores its header. */
+  readonly hasBackingStore?: true;
 }
 
 /** The backing image that an image's header names, by the path of that image. */

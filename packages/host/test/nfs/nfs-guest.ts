@@ -269,6 +269,16 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     await sh(`virsh blockcommit ${vm.vm} vda --active --shallow --pivot`);
     await destroy(vm);
     ok((await holds(top, 2)) && (await holds(top, 3, "256k")) && (await holds(top, 1, "512k")));
+
+    const ofOther = await image("squashed", "libvirt-qemu");
+    const other = await define(disk(ofOther));
+    await first.attach(other);
+    await first.release(other);
+    // An NFSv4 server still has the locks of the destroyed instance.
+    const unlocked = `driver=qcow2,file.locking=off,file.filename=${onServer(top)}`;
+    await sh(`qemu-img rebase --image-opts -u -F qcow2 -b ${ofOther} ${unlocked}`);
+    await rejects(first.attach(vm), /a disk of another VM/);
+    await first.release(vm);
   },
 
   async snapshots() {

@@ -1,12 +1,14 @@
 /** The room that replicated disks need, with real images and loop devices. A loop device stands for DRBD's. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { vmUser } from "../../src/definition/vm-number.ts";
 import { freeLeakedClusters } from "../../src/storage/replicated/leaked-clusters.ts";
 import { freeBytesIn, replicatedSizeOf } from "../../src/storage/replicated/survey.ts";
 import { monotonicNowUs } from "../../src/tools/host-context.ts";
 import { runTool, runToolOrThrow } from "../../src/tools/run-tool.ts";
 
+const NUMBER = 7;
 const MIB = 1024 ** 2;
 const host = { nowUs: monotonicNowUs };
 const TIMEOUT = { timeoutMs: 120_000 };
@@ -43,9 +45,9 @@ truncate -s ${bytes} disk`);
   it("can be filled only after its leaked clusters have been freed", async () => {
     const device = await leaking();
     expect((await fill(device)).output).toContain("No space left on device");
-    expect(await freeLeakedClusters(host, device)).toBe(true);
+    expect(await freeLeakedClusters(host, device, NUMBER)).toBe(true);
     expect(await fill(device)).toMatchObject({ exitCode: 0, output: "" });
-    expect(await freeLeakedClusters(host, device)).toBe(false);
+    expect(await freeLeakedClusters(host, device, NUMBER)).toBe(false);
   });
 
   it("is left alone if it has other errors too", async () => {
@@ -53,9 +55,36 @@ truncate -s ${bytes} disk`);
     // The header's cluster loses its reference count.
     await shell(`dd if=/dev/zero of=${device} bs=2 count=1 seek=65536 conv=fsync status=none`);
     const before = await shell(`cksum < ${device}`);
-    await expect(freeLeakedClusters(host, device)).rejects.toThrow(device);
+    await expect(freeLeakedClusters(host, device, NUMBER)).rejects.toThrow(device);
     expect(await shell(`cksum < ${device}`)).toBe(before);
   });
+
+  it("is checked without access to root's files, which its header may name, and keeps its owner", async () => {
+    const device = await leaking();
+    await shell(`qemu-img create -q -f qcow2 -o data_file=$PWD/secret header 1M; chmod 755 .; chmod 600 secret
+dd if=header of=${device} conv=fsync status=none`);
+    await expect(freeLeakedClusters(host, device, NUMBER)).rejects.toThrow(/secret.*Permission denied/);
+    expect(statSync(device).uid).toBe(0);
+  });
+});
+
+it.each([
+  ["a running VM", vmUser(NUMBER), `${vmUser(NUMBER)} 0`],
+  ["a stopped VM", 0, "65534 4"],
+])("the image of %s is measured without root", async (_name, owner, userAndCapabilities) => {
+  // The program in front of the real qemu-img notes who runs it.
+  await shell(`qemu-img create -q -f qcow2 disk 32M; chown ${owner} disk; chmod 600 disk; chmod 755 .
+: > ran; chmod 666 ran
+cat > qemu-img <<END
+#!/bin/sh
+echo \\$(id -u) \\$(sed -n 's/^CapEff:.0*\\(.\\)/\\1/p' /proc/self/status) > $PWD/ran
+exec $(command -v qemu-img) "\\$@"
+END
+chmod 755 qemu-img`);
+  const watched = { ...host, commandPrefix: ["env", `PATH=${directory}:/usr/bin:/usr/sbin`] };
+  const disk = { target: "vda", path: join(directory, "disk"), format: "qcow2" } as const;
+  expect(await replicatedSizeOf(watched, disk)).toBeGreaterThan(32 * MIB);
+  expect(await shell("cat ran")).toBe(userAndCapabilities);
 });
 
 it("the free space leaves out what the copies on that file system may still take", async () => {

@@ -2,7 +2,7 @@
 import { posix } from "node:path";
 import { QuorateError, quotedForShell } from "@quorate/contracts";
 import { z } from "zod";
-import { vmUser } from "../../definition/vm-number.ts";
+import { VM_USER_FIRST, VM_USER_LAST, vmUser } from "../../definition/vm-number.ts";
 import { libvirtAccount } from "../../hypervisor/libvirt-account.ts";
 import { runTool } from "../../tools/run-tool.ts";
 import type { Arrival, BackingImages, HostImage, StorageVm } from "../storage-kind.ts";
@@ -17,7 +17,7 @@ import {
 import type { HostShell } from "./host-shell.ts";
 
 /** The exit codes of access.sh. */
-export const Access = { missing: 3, refused: 4, needsAclTool: 5, leavesMount: 6 } as const;
+export const Access = { missing: 3, refused: 4, needsAclTool: 5, leavesMount: 6, otherVm: 7 } as const;
 /** An NFSv4 server opens no file during the grace period after its restart. The start is then tried again. */
 const OPEN_TIMEOUT_MS = 20_000;
 /** This is libvirt's limit too. It ends a chain that refers to itself. */
@@ -28,9 +28,13 @@ const ImageInfoSchema = z.object({
   "backing-filename-format": z.string().optional(),
 });
 
+/** `isChosenByVm` is set for a backing image if the VM's process could write a header above it. */
+type ChainImage = HostImage & { readonly isChosenByVm?: boolean };
+
 /**
- * Grants access to the images that the definition names, and to the backing images that their headers name. Returns those
- * of the latter that are certainly files on the VM's exports.
+ * Grants access to the images that the definition names, and to the backing images that it leaves to their headers.
+ * Returns those of the latter that are certainly files on the VM's exports. A header that the VM could write gets it no
+ * new access to another VM's disk. Before the first start it could not, so a clone may be based on such a disk.
  */
 export async function grantImages(
   shell: HostShell,
@@ -40,31 +44,34 @@ export async function grantImages(
   const found = new Map<string, { path: string; format: string }>();
   const seen = new Set(vm.images.map(({ path }) => path));
   for (const named of vm.images) {
-    let image: HostImage | null = named;
-    while (image !== null && seen.size < MAX_CHAIN_LENGTH && (await grantImage(shell, vm, image, by))) {
-      const below = await backingImageOf(shell, vm, image);
-      if (below?.isCertain === true && below.format !== undefined && exportOf(vm.marks, below.path))
+    let image: ChainImage = named;
+    while (seen.size < MAX_CHAIN_LENGTH) {
+      const granted = await grantImage(shell, vm, image, by);
+      const below = granted === null ? null : await backingImageOf(shell, vm, image);
+      if (granted === null || below === null) break;
+      if (below.isCertain && below.format !== undefined && exportOf(vm.marks, below.path))
         found.set(image.path, { path: below.path, format: below.format });
-      image = below;
-      if (image === null || seen.has(image.path)) break;
-      seen.add(image.path);
+      if (seen.has(below.path)) break;
+      seen.add(below.path);
+      image = { ...below, isChosenByVm: granted.wasWritable || image.isChosenByVm === true };
     }
   }
   return found;
 }
 
-/** Returns false if the image is not on one of the VM's exports, or is a medium that the VM must do without. */
+/** Returns null if the image is not on one of the VM's exports, or is a medium that the VM must do without. */
 export async function grantImage(
   shell: HostShell,
   { vm, number, marks }: StorageVm,
-  image: HostImage,
+  image: ChainImage,
   by: Arrival["by"],
   timeoutMs = OPEN_TIMEOUT_MS,
-): Promise<boolean> {
+): Promise<{ wasWritable: boolean } | null> {
   const nfsExport = exportOf(marks, image.path);
-  if (nfsExport === undefined) return false;
+  if (nfsExport === undefined) return null;
   const values = accessValues(by, privatePath(number, image.path), image, nfsExport, number);
-  const { exitCode } = await shell.attempt("access", values, timeoutMs).catch((error: unknown) => {
+  if (image.isChosenByVm === true) values.push(VM_USER_FIRST, VM_USER_LAST);
+  const { exitCode, output } = await shell.attempt("access", values, timeoutMs).catch((error: unknown) => {
     if (!(error instanceof QuorateError) || error.code !== "TOOL_FAILED") throw error;
     throw new QuorateError(
       "TOOL_FAILED",
@@ -72,7 +79,8 @@ export async function grantImage(
       "After its restart a server opens no file for up to 90 s. If this lasts longer, check the server.",
     );
   });
-  if (exitCode === 0 || image.isMedium) return exitCode === 0;
+  if (exitCode === 0) return { wasWritable: output.includes("was-writable") };
+  if (image.isMedium) return null;
   const { message, remedy } = accessProblem(exitCode, image, nfsExport, number);
   throw new QuorateError("TOOL_FAILED", `${vm} cannot use its disk: ${message}.`, remedy);
 }
@@ -108,6 +116,11 @@ export function accessProblem(exitCode: number, image: HostImage, nfsExport: Nfs
       message: `${image.path} leads through a symbolic link out of the VM's own mount, so no gate would cover its writes`,
       remedy: `Define the VM again with the path that this prints: realpath ${quotedForShell(image.path)}`,
     };
+  if (exitCode === Access.otherVm)
+    return {
+      message: `a header that the VM can have written names ${image.path} as a backing image, which is a disk of another VM`,
+      remedy: `If you did not set that, treat the VM as compromised. If you did, name the image in a <backingStore> of the definition, or run on the NFS server ${nfsExport.address}: setfacl --modify user:${user}:r ${onServer}`,
+    };
   const command = image.isWritten ? `chown ${user} ${onServer}` : `chmod o+r ${onServer}`;
   const aclPackage = nfsExport.version === "3" ? "acl" : "nfs4-acl-tools";
   const install = exitCode === Access.needsAclTool ? `Install ${aclPackage} on every host, or run` : "Run";
@@ -123,7 +136,7 @@ async function backingImageOf(
   { number }: StorageVm,
   image: HostImage,
 ): Promise<(HostImage & { isCertain: boolean }) | null> {
-  if (image.format !== "qcow2") return null;
+  if (image.format !== "qcow2" || image.hasBackingStore) return null;
   const user = vmUser(number);
   const asUser = ["setpriv", `--reuid=${user}`, `--regid=${user}`, "--clear-groups"];
   const info = [

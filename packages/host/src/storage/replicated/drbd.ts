@@ -15,7 +15,8 @@ export interface Drbd {
   isDirectory(path: string): Promise<boolean>;
   freeBytesIn(directory: string, copies: readonly CopyFile[]): Promise<number | null>;
   roomOf(path: string, copies: readonly CopyFile[]): ReturnType<typeof roomOf>;
-  freeLeakedClusters(device: string): Promise<boolean>;
+  /** `number` is the VM's. */
+  freeLeakedClusters(device: string, number: number): Promise<boolean>;
   sizeOf(disk: LocalDisk, guestBytes?: number): Promise<number>;
   /** A VM that runs under the libvirt at `uri`. */
   domain(uri: string, uuid: string): RunningDomain;
@@ -30,7 +31,7 @@ export function createRealDrbd(context: HostContext, stateDirectory: string, onC
     isDirectory: (path) => isDirectory(host, path),
     freeBytesIn: (directory, copies) => freeBytesIn(host, directory, copies),
     roomOf: (path, copies) => roomOf(host, path, copies),
-    freeLeakedClusters: (device) => freeLeakedClusters(host, device),
+    freeLeakedClusters: (device, number) => freeLeakedClusters(host, device, number),
     sizeOf: (disk, guestBytes) => replicatedSizeOf(host, disk, guestBytes),
     domain: (uri, uuid) => new RunningDomain(context, uri, uuid),
   };

@@ -9,6 +9,7 @@ import { runTool, runToolOrThrow } from "../../tools/run-tool.ts";
 import type { LocalDisk } from "./definitions.ts";
 import { hostFamily, installHint } from "../../tools/distribution.ts";
 import { RUN_DIRECTORY } from "./drbd-host.ts";
+import { asReaderOf } from "./without-root.ts";
 
 const MIB = 1024 ** 2;
 const SECTOR_BYTES = 512;
@@ -124,7 +125,9 @@ export async function replicatedSizeOf(
 ): Promise<number> {
   const { isDevice, sizeBytes } = await roomOf(host, path);
   const command = ["qemu-img", "info", "--force-share", "--output=json", "-f", format, "--", path];
-  const info = ImageInfoSchema.parse(JSON.parse(await runToolOrThrow(host, command, TIMEOUT)));
+  const asReader = { ...host, commandPrefix: [...(host.commandPrefix ?? []), ...asReaderOf(path)] };
+  const output = await runToolOrThrow(asReader, command, { ...TIMEOUT, ownGroup: true });
+  const info = ImageInfoSchema.parse(JSON.parse(output));
   const other = info["backing-filename"] ?? info["format-specific"]?.data["data-file"];
   if (other !== undefined)
     throw new QuorateError(

@@ -179,7 +179,9 @@ export class ReplicatedDisks {
       // The VM starts even if this fails.
       const failed = (error: unknown) =>
         this.#options.logFailure(error, `the leaked clusters of ${vm.vm} were not freed`);
-      await Promise.all(devices.map((device) => this.drbd.freeLeakedClusters(device).catch(failed)));
+      await Promise.all(
+        devices.map((device) => this.drbd.freeLeakedClusters(device, vm.number).catch(failed)),
+      );
       await this.#untilGranted(vm);
     },
     abort: (number) => {

@@ -1,9 +1,11 @@
 # shellcheck shell=sh
 # Lets a VM's user open an image on NFS. The action "check" changes nothing, and predicts whether "start" would succeed.
-# Exits with 3 if the file cannot be found, 4 if access cannot be granted, 5 if that needs a tool that is missing, and
-# 6 if the VM would write outside DIRECTORY, which holds its own mounts.
-# Usage: access start|migration|check FILE r|rw USER NFS_VERSION LIBVIRT_GROUP DIRECTORY
-action=$1 file=$2 access=$3 user=$4 version=$5 libvirt_group=$6 directory=$7
+# Prints "was-writable" if that user could write to the file before.
+# Exits with 3 if the file cannot be found, 4 if access cannot be granted, 5 if that needs a tool that is missing,
+# 6 if the VM would write outside DIRECTORY, which holds its own mounts, and 7 if the VM may have chosen the file itself
+# and it is the disk of a user from FIRST_VM_USER to LAST_VM_USER.
+# Usage: access start|migration|check FILE r|rw USER NFS_VERSION LIBVIRT_GROUP DIRECTORY [FIRST_VM_USER LAST_VM_USER]
+action=$1 file=$2 access=$3 user=$4 version=$5 libvirt_group=$6 directory=$7 first_vm_user=${8-} last_vm_user=${9-}
 
 as() {
   id=$1
@@ -26,6 +28,8 @@ if [ "$action" != check ] && [ "$access" = rw ]; then
   case $real in "$directory"/*) ;; *) exit 6 ;; esac
 fi
 
+# An owner can give itself the permission.
+if as "$user" test -w "$file" -o -O "$file"; then echo was-writable; fi
 if can_open as "$user"; then exit; fi
 owners=$(as "$user" stat --dereference --format=%u:%g "$file" 2>/dev/null) || exit 3
 owner=${owners%:*}
@@ -49,7 +53,27 @@ by_owner() {
   chown "$user" "$file" 2>/dev/null && can_open as "$user"
 }
 
-if [ "$action" = check ]; then
+# Prints the users that Quorate may have given the file to.
+writers() {
+  echo "$owner"
+  if [ "$version" = 3 ]; then
+    as "$owner" getfacl --numeric "$file" | sed -n 's/^user:\([0-9][0-9]*\):.w.*/\1/p'
+  else
+    as "$owner" nfs4_getfacl "$file" | sed -n 's/^A::\([0-9][0-9]*\)[^:]*:.*w.*/\1/p'
+  fi 2>/dev/null
+}
+
+is_disk_of_other_vm() {
+  for writer in $(writers); do
+    if [ "$writer" -ge "$first_vm_user" ] && [ "$writer" -le "$last_vm_user" ] && [ "$writer" != "$user" ]; then return; fi
+  done
+  return 1
+}
+
+is_refused=false
+if [ -n "$first_vm_user" ] && is_disk_of_other_vm; then
+  is_refused=true
+elif [ "$action" = check ]; then
   # Root may write to any file unless it is squashed.
   if [ "$access" = rw ] && test -w "$file"; then exit; fi
   if can_set_acl && command -v $acl_tool >/dev/null; then exit; fi
@@ -66,6 +90,10 @@ else
 fi
 
 # A VM that uses KVM is in this group.
-if can_open setpriv --reuid="$user" --regid=kvm --clear-groups 2>/dev/null; then exit; fi
+if can_open setpriv --reuid="$user" --regid=kvm --clear-groups 2>/dev/null; then
+  [ "$access" = r ] || echo was-writable
+  exit
+fi
+if $is_refused; then exit 7; fi
 if can_set_acl && ! command -v $acl_tool >/dev/null; then exit 5; fi
 exit 4
