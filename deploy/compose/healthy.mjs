@@ -6,18 +6,22 @@
 const { get } = process.getBuiltinModule("node:http");
 
 /** @param {number} port @returns {Promise<string | null>} */
-function problemAt(port) {
+function problemAt(port, signal = AbortSignal.timeout(2000)) {
   return new Promise((resolve) => {
     const fail = (/** @type {unknown} */ problem) => resolve(`${port}: ${String(problem)}`);
-    get(`http://127.0.0.1:${port}/readyz`, { signal: AbortSignal.timeout(2000) }, (response) => {
+    get(`http://127.0.0.1:${port}/readyz`, { signal }, (response) => {
       const checkStatus = (/** @type {string[]} */ parts) =>
         response.statusCode === 200 ? resolve(null) : fail(parts.join(""));
       response.setEncoding("utf8").toArray().then(checkStatus, fail);
-    }).on("error", fail);
+    }).on("error", (/** @type {NodeJS.ErrnoException} */ error) => {
+      // A port that somebody floods closes its oldest connections.
+      if (error.code === "ECONNRESET" || error.code === "EPIPE") resolve(problemAt(port, signal));
+      else fail(error);
+    });
   });
 }
 
-const problems = await Promise.all([7401, 7402, 7403, 7404, 7405].map(problemAt));
+const problems = await Promise.all([7401, 7402, 7403, 7404, 7405].map((port) => problemAt(port)));
 const found = problems.filter((problem) => problem !== null);
 console.log(found.length === 0 ? "all five are ready" : found.join("; "));
 process.exitCode = found.length === 0 ? 0 : 1;

@@ -103,6 +103,6 @@ export { hostAddresses } from "./host-addresses.ts";
 export { checkClusterKeys, createClusterKeys, newClusterKeys } from "./pki/cluster-keys.ts";
 export { commandText, issuer, issuerForEach, person, withCommandLine } from "./process/command-issuer.ts";
 export { canOthersChange } from "./process/program-path.ts";
-export { AUTHENTICATED_EVENT, limitStrangers } from "./telemetry/connection-limits.ts";
+export { AUTHENTICATED_EVENT, limitConnections, limitStrangers } from "./telemetry/connection-limits.ts";
 export { LogoutFiles } from "./storage/logout-files.ts";
 export { JournaldCopy } from "./telemetry/journald.ts";

@@ -1,6 +1,8 @@
 import { once } from "node:events";
-import { connect, createServer } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { until } from "@quorate/testing";
+import { malformed } from "@quorate/testing/malformed";
+import fc from "fast-check";
 import { pino } from "pino";
 import { describe, expect, it, onTestFinished } from "vitest";
 import {
@@ -69,6 +71,44 @@ describe("a service's health port", () => {
     client.resume().end("GET /readyz HTTP/1.1\r\nHost: localhost\r\n\r\n".repeat(100));
     await until("the end of the connection", () => client.closed);
     expect(await get("/readyz")).toEqual([200, '{"ok":true,"message":"check 2"}']);
+  });
+
+  it("answers while somebody holds ten times its limit of connections", async () => {
+    const port = await freePort();
+    const { health, get } = serve(port);
+    await health.opened;
+    const held: Socket[] = [];
+    onTestFinished(() => held.forEach((socket) => socket.destroy()));
+    for (let count = 0; count < 1280; count += 1) {
+      const socket = connect(port, "127.0.0.1").on("error", () => undefined);
+      held.push(socket.resume());
+      await once(socket, "connect");
+    }
+    expect((await get("/readyz"))[0]).toBe(200);
+    await expect.poll(() => held.filter(({ closed }) => !closed).length).toBeLessThanOrEqual(128);
+  });
+
+  it("reads no large body", async () => {
+    const { health } = serve(await freePort());
+    const url = `http://127.0.0.1:${await health.opened}/livez`;
+    expect((await fetch(url, { method: "POST", body: "x".repeat(2000) })).status).toBe(413);
+  });
+
+  it("ends the connection of a malformed request, logs nothing, and keeps serving", async () => {
+    const port = await freePort();
+    const { health, log, get } = serve(port);
+    await health.opened;
+    const requests = malformed(
+      "GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n",
+      "GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n",
+      "POST /%7e HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n",
+    );
+    const isEnded = fc.asyncProperty(requests, async (bytes) => {
+      const client = connect(port, "127.0.0.1").on("error", () => undefined);
+      await new Promise((resolve) => client.resume().end(bytes).once("close", resolve));
+    });
+    await fc.assert(isEnded, { numRuns: 300 });
+    expect([log, (await get("/livez"))[0]]).toEqual([[], 200]);
   });
 
   it("is reported while another program has it, and opened once that lets go", async () => {

@@ -1,6 +1,6 @@
 /** Bounds the connections of a server that anybody may reach, without letting a flood lock its users out. */
-import type { IncomingMessage, Server } from "node:http";
-import type { Socket } from "node:net";
+import type { IncomingMessage, Server as HttpServer } from "node:http";
+import type { Server, Socket } from "node:net";
 
 /** A handler emits this on a request's socket once it knows the caller. */
 export const AUTHENTICATED_EVENT = "quorate-authenticated";
@@ -11,8 +11,11 @@ const STRANGER_LIMIT = 128;
 /** With TLS a request has another socket object than its connection, so they are matched by their peer. */
 const peerOf = ({ remoteAddress, remotePort }: Socket) => `${remoteAddress} ${remotePort}`;
 
-/** The server must handle upgrades to WebSockets. */
-export function limitStrangers(server: Server): void {
+/**
+ * At the limit, a new connection closes the oldest one of the address that has the most. Returns a function that exempts
+ * the connection of a known caller.
+ */
+export function limitConnections(server: Server): (known: Socket) => void {
   /** The oldest comes first. */
   const strangers = new Map<string, Socket>();
   server.maxConnections = CONNECTION_LIMIT;
@@ -30,9 +33,15 @@ export function limitStrangers(server: Server): void {
     strangers.get(oldest)?.destroy();
     strangers.delete(oldest);
   });
+  return (known) => void strangers.delete(peerOf(known));
+}
+
+/** `limitConnections` for a server whose handlers emit `AUTHENTICATED_EVENT`. It must handle upgrades to WebSockets. */
+export function limitStrangers(server: HttpServer): void {
+  const exempt = limitConnections(server);
   const watch = ({ socket }: IncomingMessage) => {
     if (socket.listenerCount(AUTHENTICATED_EVENT) === 0)
-      socket.once(AUTHENTICATED_EVENT, () => strangers.delete(peerOf(socket)));
+      socket.once(AUTHENTICATED_EVENT, () => exempt(socket));
   };
   server.prependListener("request", watch);
   server.prependListener("upgrade", watch);

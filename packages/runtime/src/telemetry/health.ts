@@ -6,7 +6,7 @@ import { HEALTH_PORTS, type ServiceName } from "@quorate/contracts";
 import type { FastifyInstance } from "fastify";
 import { DEFAULT_HEALTH_BASE, type ServiceContext } from "../process/service-context.ts";
 import { QUORATE_VERSION } from "../version.ts";
-import { limitStrangers } from "./connection-limits.ts";
+import { limitConnections, limitStrangers } from "./connection-limits.ts";
 import { httpServer, pause } from "./http-server.ts";
 import { Metrics } from "./metrics.ts";
 
@@ -41,8 +41,6 @@ const HOST = "127.0.0.1";
 /** A restarted service has renewed its lease by then, so loading the HTTP server does not compete with that. */
 const DELAY_MS = 500;
 const RETRY_MS = 2000;
-/** A client that leaks connections must not use up the file descriptors that the service needs for its work. */
-const CONNECTION_LIMIT = 16;
 /** However many scrapes arrive, the metrics are collected at most once in this time. */
 const METRICS_MAX_AGE_MS = 100;
 
@@ -113,7 +111,7 @@ async function healthServer(service: ServiceName, options: HealthOptions): Promi
 
 /** Pipelined requests are handled with no timer running between them, so a connection gets only one. */
 function limitClients(server: Server): void {
-  server.maxConnections = CONNECTION_LIMIT;
+  limitConnections(server);
   server.maxRequestsPerSocket = 1;
   server.on("dropRequest", (_request, socket) => socket.destroy());
 }

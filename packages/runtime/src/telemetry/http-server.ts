@@ -20,6 +20,8 @@ const PAUSE_MS = 20;
 /** How long a client may take to send. An answer, such as a stream, may take any time. */
 const HEADERS_MS = 10_000;
 const REQUEST_MS = 30_000;
+/** fastify reads the body even of a request that has no route. The console has limits of its own. */
+const BODY_BYTES_LIMIT = 1024;
 
 let loaded: Fastify | undefined;
 
@@ -57,6 +59,7 @@ export async function httpServer(
   return fastify({
     logger: false,
     forceCloseConnections: true,
+    bodyLimit: BODY_BYTES_LIMIT,
     requestTimeout: REQUEST_MS,
     https: pair === null ? null : { ...pair, ...timeouts, handshakeTimeout: HEADERS_MS },
     // fastify uses this if `https` is null, but its types allow only one of the two.

@@ -1,9 +1,8 @@
 import { consoleAddresses, createLogin, type NodeDirs, runningConfiguration } from "@quorate/queries";
 import { HEALTH_PORTS, QuorateError } from "@quorate/contracts";
 import { DEFAULT_HEALTH_BASE, DEFAULT_RUN_DIR, readNodeFile, person } from "@quorate/runtime";
+import { askHealthPort } from "../../health-port.ts";
 import type { CommandResult } from "../../output.ts";
-
-const ANSWER_LIMIT_MS = 2000;
 
 /**
  * Prints the console's URL and a one-time login link, after checking that the journal service, which serves it,
@@ -22,7 +21,7 @@ export async function showConsole({ runDir = DEFAULT_RUN_DIR, stateDir }: NodeDi
   const port = HEALTH_PORTS.journal - DEFAULT_HEALTH_BASE + healthBase;
   const url = `http://127.0.0.1:${port}/`;
   try {
-    await fetch(`${url}livez`, { signal: AbortSignal.timeout(ANSWER_LIMIT_MS) });
+    await askHealthPort(port, "/livez");
   } catch (error) {
     const hint =
       "`quorate status` says whether the node runs, and `quorate log journal` shows the service's log.";

@@ -1,9 +1,8 @@
 import { failureJson, locateNode, type NodeDirs } from "@quorate/queries";
 import { EXIT_CODES, HEALTH_PORTS, QuorateError } from "@quorate/contracts";
 import { DEFAULT_HEALTH_BASE, DEFAULT_RUN_DIR, readNodeFile } from "@quorate/runtime";
+import { askHealthPort } from "../../health-port.ts";
 import { failureText, type CommandResult } from "../../output.ts";
-
-const ANSWER_LIMIT_MS = 2000;
 
 /**
  * Merges the metrics of this node's services into one text, because Prometheus' textfile collector accepts each
@@ -55,9 +54,8 @@ function orMissing<Value>(read: () => Value): Value | QuorateError {
 
 async function metricsAt(port: number): Promise<string | null> {
   try {
-    const signal = AbortSignal.timeout(ANSWER_LIMIT_MS);
-    const response = await fetch(`http://127.0.0.1:${port}/metrics`, { signal });
-    return response.ok ? await response.text() : null;
+    const { ok, text } = await askHealthPort(port, "/metrics");
+    return ok ? text : null;
   } catch {
     return null;
   }
