@@ -3,7 +3,7 @@ import { timingSafeEqual, X509Certificate } from "node:crypto";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { QuorateError } from "@quorate/contracts";
 import { serialQueue } from "@quorate/contracts/jobs";
-import { createClusterCertificate } from "@quorate/runtime";
+import { createClusterCertificate, limitConnections } from "@quorate/runtime";
 import { type HostShell, type ShellResult, SSH_FAILED } from "../ssh/ssh.ts";
 import {
   type WitnessState,
@@ -16,13 +16,10 @@ import {
 } from "./protocol.ts";
 import { fingerprintOf, formatTicket, newSecret } from "./ticket.ts";
 
-/**
- * The invitation is withdrawn after this many wrong secrets. 128 bits cannot be guessed, but such attempts are not from
- * the invited host.
- */
-const FAILURES_MAX = 10;
-/** The time that a client has to send the secret, so that idle connections cannot keep others out. */
+/** The time that a client has for the handshake, and again for the secret. */
 const SILENT_MS = 10_000;
+/** The first message of a witness has about 200 bytes. */
+const BYTES_BEFORE_SECRET = 4096;
 
 /** The invited host. It provides a root shell for as long as `quorate join` runs there. */
 export class Invitee implements HostShell {
@@ -82,10 +79,7 @@ export class Invitee implements HostShell {
 export interface Invitation {
   /** The argument for `quorate join`. */
   ticket: string;
-  /**
-   * The host that presented the secret. Rejects with a QuorateError if the invitation expires, or after too many wrong
-   * secrets.
-   */
+  /** The host that presented the secret. Rejects with a QuorateError if the invitation expires. */
   invitee: Promise<Invitee>;
 }
 
@@ -98,7 +92,7 @@ export async function createInvitation(
 ): Promise<Invitation> {
   const secret = newSecret();
   const { certificatePem: cert, keyPem: key } = createClusterCertificate("invitation", []);
-  const server = createServer({ cert, key, minVersion: "TLSv1.3" });
+  const server = createServer({ cert, key, minVersion: "TLSv1.3", handshakeTimeout: SILENT_MS });
   await listening(server, address, port);
   const bound = server.address();
   const ticket = formatTicket({
@@ -120,6 +114,7 @@ async function listening(server: Server, address: string, port: number): Promise
   });
 }
 
+/** Wrong secrets are not counted. 128 bits cannot be guessed, and a limit would let anybody end the invitation. */
 async function firstInvitee(
   server: Server,
   secret: Buffer,
@@ -127,26 +122,24 @@ async function firstInvitee(
   role: "host" | "witness",
 ): Promise<Invitee> {
   return await new Promise<Invitee>((resolve, reject) => {
-    const fail = (what: string) =>
+    const timer = setTimeout(() => {
+      const what = "No host used the invitation, and it has expired.";
       reject(new QuorateError("REQUEST_TIMEOUT", what, "Nothing was changed. For a new one: quorate invite"));
-    const timer = setTimeout(fail, limitMs, "No host used the invitation, and it has expired.");
-    let failures = 0;
+    }, limitMs);
+    const exempt = limitConnections(server);
     const receive = async (socket: TLSSocket) => {
       const invitee = await authenticate(socket, secret);
-      const isOther = invitee !== null && (invitee.witness === null) !== (role === "host");
-      if (isOther) {
+      if (invitee === null) return;
+      exempt(socket);
+      if ((invitee.witness === null) !== (role === "host")) {
         const command = role === "host" ? "quorate join" : "quorate witness join";
         return void invitee.end(`This invitation is for a ${role}: ${command} …\n`, false);
       }
-      if (invitee !== null) {
-        clearTimeout(timer);
-        return resolve(invitee);
-      }
-      failures += 1;
-      if (failures === FAILURES_MAX)
-        fail(`Somebody at ${socket.remoteAddress} tried wrong invitations, so this one was withdrawn.`);
+      clearTimeout(timer);
+      resolve(invitee);
     };
-    server.on("tlsClientError", () => undefined);
+    // Node leaves the connection open when its handshake times out.
+    server.on("tlsClientError", (_error, socket) => socket.destroy());
     server.on("secureConnection", (socket) => void receive(socket));
   });
 }
@@ -157,7 +150,7 @@ async function authenticate(socket: TLSSocket, secret: Buffer): Promise<Invitee 
   // A broken connection is noticed when the stream of lines ends.
   socket.on("error", () => undefined);
   const silence = setTimeout(() => socket.destroy(), SILENT_MS);
-  const lines = readMessages(socket, InviteeMessageSchema);
+  const lines = readMessages(socket, InviteeMessageSchema, BYTES_BEFORE_SECRET);
   const first = await lines.next().catch(() => null);
   clearTimeout(silence);
   const message = first?.value;

@@ -56,12 +56,17 @@ export function send(stream: Duplex, line: InviteeMessage | InviterMessage): voi
   stream.write(`${JSON.stringify(line)}\n`);
 }
 
-/** Yields the parsed messages. It ends when the connection closes or breaks, or at the first invalid line. */
+/**
+ * Yields the parsed messages. It ends when the connection closes or breaks, at the first invalid line, or if more than
+ * `firstBytesMax` have arrived without a first message.
+ */
 export async function* readMessages<Schema extends z.ZodType>(
   stream: Duplex,
   schema: Schema,
+  firstBytesMax = Infinity,
 ): AsyncGenerator<z.infer<Schema>, void> {
   let rest = "";
+  let bytesLeft = firstBytesMax;
   for await (const chunk of untilBroken(stream.setEncoding("utf8"))) {
     const lines = (rest + chunk).split("\n");
     rest = lines.pop() ?? "";
@@ -69,8 +74,11 @@ export async function* readMessages<Schema extends z.ZodType>(
     for (const line of lines.filter((each) => each !== "")) {
       const read = readLine(schema, line);
       if (read === null) return;
+      bytesLeft = Infinity;
       yield read;
     }
+    bytesLeft -= Buffer.byteLength(chunk);
+    if (bytesLeft < 0) return;
   }
 }
 
