@@ -192,12 +192,18 @@ export function linesOf(text: string): string[] {
   return text.split("\n").flatMap((line) => (line.trim() === "" ? [] : [line.trim()]));
 }
 
-export function toVirshError(command: string, message: string): QuorateError {
-  const known = knownErrors().find(([pattern]) => pattern.test(message));
+/** A guest agent can word an error of any length, and matching a long one would hold up the renewal of leases. */
+const MESSAGE_CHARACTERS_MAX = 4000;
+
+export function toVirshError(command: string, whole: string): QuorateError {
+  const message = whole.slice(0, MESSAGE_CHARACTERS_MAX);
+  // What follows these words is the guest's.
+  const [ofLibvirt = ""] = message.split("QEMU agent command");
+  const known = knownErrors().find(([pattern]) => pattern.test(ofLibvirt));
   const [, code, hint] =
     known ?? (command === "create" ? [null, "TOOL_FAILED" as const, UNKNOWN_REFUSAL] : []);
-  const line = message.split("\n").join(" ");
+  const line = message.replaceAll(/\p{Cc}/gu, " ").trimEnd();
   if (code === undefined || hint === undefined) return toolFailed("virsh", `${command}: ${line}`);
   // The message must end with a full stop, because other sentences follow it in the status and the log.
-  return new QuorateError(code, `Libvirt refused "${command}": ${line.replace(/\.?\s*$/, ".")}`, hint);
+  return new QuorateError(code, `Libvirt refused "${command}": ${line.replace(/\.?$/, ".")}`, hint);
 }
