@@ -182,7 +182,10 @@ function takeForeignClaim(context: FailoverContext, address: string, mac: string
     if (facts.taken) facts.foreign = { mac, atUs: nowUs, onProbe: known?.onProbe ?? false };
     return;
   }
-  if (known === null || known.mac !== mac || nowUs - known.atUs > CLAIM_MEMORY_US) {
+  const isNew = known === null || known.mac !== mac || nowUs - known.atUs > CLAIM_MEMORY_US;
+  // Anybody on the network can claim the address from ever new MAC addresses.
+  if (isNew && nowUs - (facts.claimReportedAtUs ?? -Infinity) > CLAIM_MEMORY_US) {
+    facts.claimReportedAtUs = nowUs;
     const message = `${mac} claims ${address}, which this node holds. This node announces the address again.`;
     emitForeignClaim(context, address, mac, message);
   }

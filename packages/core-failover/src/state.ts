@@ -58,6 +58,8 @@ export interface AddressFacts {
   probedAtUs: number | null;
   /** The other computer that last answered for the address or claimed it. */
   foreign: { mac: string; atUs: number; onProbe: boolean } | null;
+  /** When a claim to the address was last reported, while this node held it. */
+  claimReportedAtUs?: number;
   /** The start of the current series of announcements and the number of the next one. Null when none is due. */
   announce: { fromUs: number; next: number } | null;
 }

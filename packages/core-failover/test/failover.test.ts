@@ -49,6 +49,15 @@ describe("becoming master", () => {
     expect(world.report?.able.ok).toBe(true);
   });
 
+  it("reports claims from changing MAC addresses at most every 10 s", () => {
+    const world = master();
+    for (let count = 10; count < 70; count += 1) {
+      world.input({ kind: "foreign-claim", address: VIP.address, mac: `02:00:00:00:00:${count}` });
+      granting(world, 250_000);
+    }
+    expect(world.events.filter((name) => name === "foreign_claim_seen")).toHaveLength(2);
+  });
+
   it("keeps announcing every 8 s, without events", () => {
     const world = new World();
     world.run(50_000);
