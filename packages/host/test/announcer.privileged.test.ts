@@ -1,6 +1,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { ClusterIp } from "@quorate/contracts";
+import { malformed } from "@quorate/testing/malformed";
+import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { Announcer, ForeignClaim } from "../src/announcer/announcer.ts";
 import { createFakeAnnouncer } from "../src/announcer/fake-announcer.ts";
@@ -288,4 +290,42 @@ describe("a NIC with several VLANs", () => {
       cable.remove();
     }
   });
+});
+
+/** Sends each argument from net0, as a frame in hexadecimal. The kernel refuses one without a whole Ethernet header. */
+const SEND = String.raw`
+  use Socket; socket(my $s, 17, SOCK_RAW, 0) or die; socket(my $i, AF_INET, SOCK_DGRAM, 0) or die;
+  my $r = pack("a16 x24", "net0"); ioctl($i, 0x8933, $r) or die; my $index = unpack("x16 i", $r);
+  send($s, pack("H*", $_), 0, pack("S n i S C C a8", 17, 0, $index, 0, 0, 6, "\xff" x 6)) for @ARGV;`;
+
+test("malformed ARP and NDP frames give only well-formed claims, and a valid claim still arrives", async () => {
+  const arp = (mac: string) => `ffffffffffff${mac}08060001080006040002${mac}0a090064${mac}0a090064`;
+  const target = `fd000009${"0".repeat(20)}0100`;
+  const advertisement = `33330000000102000000000986dd6000000000183aff${target}ff02${"0".repeat(26)}018800000020000000${target}`;
+  const samples = [arp("020000000009"), advertisement].map((hex) => Buffer.from(hex, "hex"));
+  const frames = fc.sample(malformed(...samples), 500).map((frame) => frame.toString("hex"));
+  const cable = new VethPair();
+  const announcer = createRealAnnouncer(cable.context);
+  try {
+    const claims = new Set<string>();
+    let count = 0;
+    announcer.listen(({ address, mac }) => {
+      count += 1;
+      claims.add(`${address} ${mac}`);
+    });
+    await announcer.watch([V4, V6]);
+    cable.inPeer("perl", "-e", SEND, ...frames);
+    const arrives = () => {
+      cable.inPeer("perl", "-e", SEND, arp("0200000000aa"));
+      return claims.has(`${V4.address} 02:00:00:00:00:aa`);
+    };
+    await expect.poll(arrives, { timeout: 20_000, interval: 250 }).toBe(true);
+    for (const claim of claims) expect(claim).toMatch(/^(10\.9\.0\.100|fd00:9::100) (\w\w:){5}\w\w$/);
+    // Twenty a second are passed on.
+    expect(count).toBeGreaterThan(10);
+    expect(count).toBeLessThan(100);
+  } finally {
+    await announcer.close();
+    cable.remove();
+  }
 });

@@ -6,13 +6,17 @@ import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { heartbeatSendersOf } from "@quorate/contracts";
 import { readClusterConfig } from "@quorate/corosync-conf";
-import { makeHostKey, writeStateFileSync } from "@quorate/runtime";
+import { createLogger, makeHostKey, writeStateFileSync } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
-import { seededBytes, temporaryDirectory } from "@quorate/testing";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { seededBytes, temporaryDirectory, until } from "@quorate/testing";
+import { malformed } from "@quorate/testing/malformed";
+import fc from "fast-check";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { clusterKeyOf } from "../src/wire/key-file.ts";
 import { KeyTable } from "../src/wire/key-table.ts";
 import { Opener } from "../src/wire/opener.ts";
+import { WitnessOfCluster } from "../src/witness/cluster.ts";
+import { WitnessStore } from "../src/witness/store.ts";
 import { CLUSTER, heartbeatOf, orThrow, sealerOf } from "./samples.ts";
 
 const MAIN = join(import.meta.dirname, "../src/witness/main.ts");
@@ -85,7 +89,8 @@ describe("the witness", () => {
       const datagram = orThrow(seal(RING, keys.keyFor(WITNESS), WITNESS));
       const forged = Buffer.from(datagram);
       forged[forged.length - 1] = (forged.at(-1) ?? 0) ^ 1;
-      stranger.send(forged, port, "127.0.0.1");
+      for (const each of [forged, ...fc.sample(malformed(datagram), 100)])
+        await new Promise((resolve) => stranger.send(each, port, "127.0.0.1", resolve));
       const socket = sockets[index];
       if (socket === undefined) throw new Error("no socket");
       const answer = heard(socket, keys);
@@ -94,5 +99,24 @@ describe("the witness", () => {
     }
     expect(answers).toBe(0);
     for (const socket of [stranger, ...sockets]) socket.close();
+  });
+
+  it("does not answer to port 0, from which somebody has sent a copy of a host's heartbeat", async () => {
+    const keys = clusterAt("copied");
+    const logger = createLogger({ service: "witness", node: 0, level: "error" });
+    const store = new WitnessStore(join(directory, "state", "copied"));
+    const ports: number[] = [];
+    const known = store.open(logger) ?? expect.unreachable();
+    const copied = new WitnessOfCluster(store, known, (_datagram, to) => ports.push(to), logger);
+    onTestFinished(() => copied.stop());
+    copied.start();
+    const seal = sealerOf(HOST, 5).seal({ heartbeat: heartbeatOf(HOST, 5, { hears: [] }), keys: keys.note }, [
+      RING,
+    ]);
+    const datagram = orThrow(seal(RING, keys.keyFor(WITNESS), WITNESS));
+    for (const from of [0, 4000])
+      copied.take(datagram, { address: "10.0.0.2", family: "IPv4", port: from, size: 0 });
+    await until("an answer", () => ports.length > 0);
+    expect(ports[0]).toBe(4000);
   });
 });

@@ -1,5 +1,7 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { malformed } from "@quorate/testing/malformed";
+import fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
 import { probeNetwork } from "../../src/vm/guest-probe.ts";
 
@@ -51,6 +53,26 @@ describe("a probe", () => {
       expect(await http(await answering(text))).toMatchObject({ failure: expect.any(String) });
     },
   );
+
+  it("gives a short verdict on any malformed answer, and passes the next valid one", async () => {
+    const valid = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n";
+    let answer: Buffer | string = "";
+    const port = await listen((socket) => socket.once("data", () => socket.end(answer)));
+    const tlsHello = Buffer.from(`160303002a020000260303${"00".repeat(32)}00130100`, "hex");
+    const answers = malformed(valid, "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 503 No\r\n\r\n", tlsHello);
+    const isShort = fc.asyncProperty(answers, fc.constantFrom("http", "https"), async (bytes, scheme) => {
+      answer = bytes;
+      const { failure, exemption } = await probeNetwork({
+        kind: "http",
+        url: `${scheme}://127.0.0.1:${port}/`,
+      });
+      if (failure !== null || scheme === "https") expect(failure).toMatch(/^[ -~]{1,120}$/);
+      expect(exemption).toBeUndefined();
+    });
+    await fc.assert(isShort, { numRuns: 200 });
+    answer = valid;
+    expect(await http(port)).toEqual({ failure: null });
+  });
 
   it("by HTTP fails at its timeout if the server only accepts the connection", async () => {
     const timeout = new AbortController();

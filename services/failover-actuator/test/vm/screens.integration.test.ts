@@ -4,6 +4,8 @@ import { createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { SCREEN_CHUNK_BYTES } from "@quorate/contracts";
 import { mentioning, temporaryDirectory, until } from "@quorate/testing";
+import { malformed } from "@quorate/testing/malformed";
+import fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { HostScreens, SCREENS_LIMIT } from "../../src/vm/screen/host-screens.ts";
 import { Pace } from "../../src/vm/screen/pace.ts";
@@ -63,6 +65,18 @@ describe("a host's screens", () => {
     await expect(screens.open("vm1")).rejects.toMatchObject({ message: mentioning("another program") });
     await once(server.close(), "close");
     await expect(screens.open("vm1")).rejects.toMatchObject({ message: mentioning("ENOENT") });
+  });
+
+  it("refuse any greeting that is not VNC's, and keep no connection for it", async () => {
+    const greetings = malformed(GREETING).filter(
+      (bytes) => bytes.length > 0 && !String(bytes).startsWith("RFB "),
+    );
+    const isRefused = fc.asyncProperty(greetings, async (greeting) => {
+      const { screens, clients } = await hostWith(greeting);
+      await expect(screens.open("vm1")).rejects.toThrow(mentioning("another program"));
+      await until("the connection's end", () => clients[0]?.closed === true);
+    });
+    await fc.assert(isRefused, { numRuns: 25 });
   });
 
   it("are limited in number", async () => {

@@ -128,6 +128,8 @@ export class WitnessOfCluster {
   }
 
   take(datagram: Buffer, from: RemoteInfo): void {
+    // Anybody on the path can send a copy of a heartbeat from port 0, and an answer to that port would throw.
+    if (from.port === 0) return;
     this.#from = from;
     this.#receiver.take(datagram, WITNESS_RING, monotonicUs());
     this.#from = null;
