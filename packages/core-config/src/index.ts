@@ -1,3 +1,4 @@
+export { isReplacementDue, nextCertificateStep, withHolders } from "./certificate.ts";
 export { type Objection, objectionToChange } from "./change-rules.ts";
 export {
   type RevisionTools,

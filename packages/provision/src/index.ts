@@ -91,3 +91,4 @@ export { waitForCluster } from "./ssh/wait-for-cluster.ts";
 export { firewalledHosts, openPortsScript } from "./plan/firewall.ts";
 export { selfTestOn } from "./ssh/self-test.ts";
 export { hasLibvirt } from "./plan/vm-management.ts";
+export { otherSecrets } from "./plan/other-secrets.ts";

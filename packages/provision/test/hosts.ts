@@ -77,6 +77,7 @@ export function stockHost(number: number): HostFacts {
     hostKeys: [],
     certificates: "",
     consoleCertificate: "",
+    secrets: [],
     nodeEnv: null,
     memory: { kind: "none", node: null, document: null, ref: null },
     nodeIds: [],

@@ -42,7 +42,17 @@ export {
   readHostKeys,
   sharedSecret,
   usableHostKeys,
+  deleteRetiredKeys,
+  retiredKeys,
 } from "./pki/host-key.ts";
+export {
+  type HostPair,
+  newSharedCertificate,
+  openCertificate,
+  readSharedCertificate,
+  sealCertificate,
+  storeSharedCertificate,
+} from "./pki/shared-certificate.ts";
 export { certificateExpiry } from "./pki/bus-identity.ts";
 
 // State that outlives a process, on disk or in the run directory.

@@ -14,6 +14,7 @@ import {
   ConfigStoreLoop,
   type ConfigStoreState,
   type RouteRings,
+  sameRef,
 } from "@quorate/core-config";
 import {
   applyNatsServerConf,
@@ -41,6 +42,8 @@ import { commitBarrier, RecordsAndConfig } from "./records-and-config.ts";
 import { RecordsFile } from "./records-file.ts";
 import { Records } from "./records.ts";
 import { createConfigStoreDeps } from "./config-store-deps.ts";
+import { deleteUnneededKeys } from "./retired-keys.ts";
+import { SharedCertificate } from "./shared-certificate.ts";
 import { serveDecisions } from "./serve-decisions.ts";
 import { serveLogouts } from "./serve-logouts.ts";
 import { maintenanceIn, serveMaintenance } from "./serve-maintenance.ts";
@@ -134,6 +137,9 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   inventory.configure(loop.state.config);
   lifecycle.onStop("inventory", () => inventory.close());
 
+  const certificate = new SharedCertificate(bus, context, () => loop.state);
+  lifecycle.onStop("certificate", () => certificate.close());
+
   let rings: RouteRings = new Map();
   /** The keys that peers announce in their heartbeats while their node list differs from this node's. */
   let peerKeys: ReadonlyMap<NodeId, string> = new Map();
@@ -194,6 +200,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   /** Reacts to a new revision or a new commit at once, instead of at the next periodic check. */
   function afterStep(): void {
     withRecords.follow(loop.state);
+    certificate.follow();
     const { stored, quorum } = loop.state;
     const now = `${formatRef(stored.ref)} ${quorum?.committed === null || quorum === null ? "" : formatRef(quorum.committed)}`;
     if (now === seen) return;
@@ -208,7 +215,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     return natsProblem === null ? all : [...all, natsProblem];
   };
   serveRecording(bus, SERVICE, () => [recorder]);
-  serveRequests(bus, loop, { store, records }, operatorFile, problems, onOutcome);
+  serveRequests(bus, loop, { store, records, certificate }, operatorFile, problems, onOutcome);
   serveMaintenance(bus, records, () => withRecords.require(loop.state));
   serveRecords(bus, records, recordsFile, () => loop.state.quorum?.leader ?? null);
   serveDecisions(bus, context.stateDir);
@@ -232,6 +239,9 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     file.watch(() => operatorFile.check());
     operatorFile.check();
     void compareRoutes();
+    const { stored, quorum, config } = loop.state;
+    const isCommitted = quorum?.committed != null && sameRef(quorum.committed, stored.ref);
+    if (isCommitted) void deleteUnneededKeys(bus, context, config);
   }, COMPARE_MS);
   lifecycle.onStop("timers", () => {
     clock.stop();
@@ -257,7 +267,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
 function serveRequests(
   bus: Bus,
   loop: ConfigStoreLoop,
-  { store, records }: { store: RevisionStore; records: Records },
+  { store, records, certificate }: { store: RevisionStore; records: Records; certificate: SharedCertificate },
   operatorFile: OperatorFileLoop,
   problems: () => ReceivedReason[],
   onOutcome: (what: "proposal", outcome: string) => void,
@@ -269,6 +279,7 @@ function serveRequests(
     text: loop.state.stored.text,
     problems: problems(),
     maintenance: maintenanceIn(records.state.stored.table),
+    certificate: certificate.status,
   }));
   bus.serve(SERVICE, "get", ({ term, ref }) => {
     const { stored, quorum } = loop.state;

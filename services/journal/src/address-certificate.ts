@@ -16,6 +16,8 @@ export class AddressCertificate {
   readonly #keysDir: string;
   readonly #onProblem: (problem: string) => void;
   #current: KeyPair | null = null;
+  /** The operator's last usable pair. */
+  #own: KeyPair | null = null;
   #problem = "";
 
   /** `onProblem` is called once for each new reason why the certificate files cannot be used. */
@@ -31,10 +33,9 @@ export class AddressCertificate {
   load(): KeyPair | null {
     const problems: string[] = [];
     const hasOwn = Object.values(OPERATOR_FILES).some((name) => existsSync(join(this.#keysDir, name)));
-    const own = hasOwn ? this.#read(OPERATOR_FILES, problems) : null;
     // While the operator is replacing the two files they do not match, so the previous pair stays in use.
-    const before = hasOwn ? this.#current : null;
-    this.#current = own ?? before ?? this.#read(KEY_FILES, problems) ?? this.#current;
+    this.#own = hasOwn ? (this.#read(OPERATOR_FILES, problems) ?? this.#own) : null;
+    this.#current = this.#own ?? this.#read(KEY_FILES, problems) ?? this.#current;
     const problem = problems.join("; ");
     if (problem !== "" && problem !== this.#problem) this.#onProblem(problem);
     this.#problem = problem;

@@ -84,6 +84,14 @@ it("presents the operator's certificate once both files match, and each renewal,
   // This runs twice, because the first reconciliation may have started before the file existed.
   await signerNow();
   expect(await signerNow()).toBe("cluster authority");
+  // The cluster's certificate is replaced meanwhile.
+  for (const pair of [pairs.renewed, pairs.cluster]) {
+    put(KEY_FILES.certificate, pair.certificatePem);
+    put(KEY_FILES.key, pair.keyPem);
+    await expect
+      .poll(signerNow, POLL_OPTIONS)
+      .toBe(pair === pairs.cluster ? "cluster authority" : "renewed authority");
+  }
   put("console.key", pairs.bought.keyPem);
   await expect.poll(signerNow, POLL_OPTIONS).toBe("bought authority");
   put("console.key", pairs.renewed.keyPem);

@@ -174,6 +174,23 @@ describe("a change of the hosts' keys", () => {
     );
   });
 
+  it("refuses a copy of a host's former key, with which anybody could pose as its peers", () => {
+    const hosts = NODES.map((node) => new Host(node));
+    const before = listOf((node) => [hosts[node - 1]?.renew() ?? ""]);
+    const after = listOf((node) => [hosts[node - 1]?.renew() ?? ""]);
+    for (const host of hosts) host.take(after);
+    nowMs += 60_000;
+    const [one, two] = hosts;
+    if (one === undefined || two === undefined) throw new Error("three hosts");
+    // The copy of node 2's disk has its former key, and node 1's current key is public.
+    const nodes = listOf((node) => (node === 2 ? before : after)[node - 1]?.keys);
+    const { id } = new KeyTable({ self: 2, common: KEY, own: two.own.slice(0, 1), nodes }).keyFor(1);
+    // Node 1 may have missed the rotation until it is heard.
+    expect(two.table.find(1, id)).toBeDefined();
+    expect(exchange(hosts)).toEqual(new Set());
+    expect(two.table.find(1, id)).toBeUndefined();
+  });
+
   it("ends with hosts that no other can impersonate", () => {
     const hosts = NODES.map((node) => new Host(node));
     const list = listOf((node) => [hosts[node - 1]?.renew() ?? ""]);

@@ -23,6 +23,12 @@ export const CONFIG_DECISIONS = {
     rule: "A configuration that a quorum has stored is committed: it cannot be lost any more.",
     otherwise: "If fewer nodes had stored it, it would not be committed yet.",
   },
+  CERTIFICATE_REPLACED: {
+    weight: "notable",
+    rule: "The master replaces the certificate that all hosts share when a node has left the node list or the hosts' keys were rotated, because its key could pose as the console.",
+    otherwise:
+      "If a member had an older version or the common key, the certificate would not have been replaced yet.",
+  },
   MASTERSHIP_STICKS: {
     weight: "notable",
     rule: "A new master takes over the highest priority, so that the role stays where it is.",

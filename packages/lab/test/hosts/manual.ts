@@ -3,6 +3,7 @@ import { z } from "zod";
 import type { DebianHost } from "../../src/debian/debian-host.ts";
 import type { DebianHosts } from "../../src/debian/debian-hosts.ts";
 import { checkConsoleAccess } from "./console-access.ts";
+import { expectConsoleTrustedBy, OldSecrets, openConsole } from "./removed-host.ts";
 import { addService, firstCluster, untilConverged } from "./stock-cluster.ts";
 
 /** An additional host, which is initially off. */
@@ -39,7 +40,7 @@ export function describeManual(bed: () => DebianHosts): void {
   it("end a login on another host, and copy the audit trail to journald", () =>
     checkConsoleAccess(hosts.host(2), hosts.host(4)));
 
-  it("add a node, and remove it", async () => {
+  it("add a node", async () => {
     const [first] = cluster;
     const added = hosts.host(NEW.id);
     if (first === undefined) throw new Error("a cluster has hosts");
@@ -50,9 +51,24 @@ export function describeManual(bed: () => DebianHosts): void {
     await hosts.follow("install", [added]);
     await hosts.follow("add");
     await untilConverged(hosts.hosts);
+  });
 
-    await hosts.follow("remove");
-    expect(await added.run("ls -d /etc/quorate /var/lib/quorate 2>&1 || true")).not.toMatch(/^\//m);
+  it("remove that node, whose old secrets then open nothing", async () => {
+    const [first, added] = [hosts.host(2), hosts.host(NEW.id)];
+    const expectRevoked = async (remove: () => Promise<unknown>) => {
+      const secrets = await OldSecrets.copyFrom(added);
+      expect(await secrets.openAt(first)).toEqual(["route", "login", "certificate"]);
+      await remove();
+      expect(await added.run("ls -d /etc/quorate /var/lib/quorate 2>&1 || true")).not.toMatch(/^\//m);
+      for (const host of cluster) expect(await secrets.openAt(host)).toEqual([]);
+      for (const host of cluster) await expectConsoleTrustedBy(host);
+      await secrets.expectHeartbeatsRefusedBy(first);
+    };
+    await openConsole(first);
+    // The manual's cluster has the common key until the first removal, and then each host has its own.
+    await expectRevoked(() => hosts.follow("remove"));
+    await hosts.follow("add");
+    await expectRevoked(() => first.run(`quorate node remove ${NEW.address} --yes`));
     await added.cutPower();
     await untilConverged(cluster);
   });
@@ -106,12 +122,17 @@ export function describeManual(bed: () => DebianHosts): void {
     const keys = async () =>
       [...(await hosts.host(2).run("quorate config show")).matchAll(/host_key: .*/g)].map(String);
     const before = await keys();
+    const oldCa = await hosts.host(2).run("cat /etc/quorate/ca.crt");
     await hosts.host(8).cutPower();
     await hosts.follow("new-keys");
+    expect(await hosts.host(2).run("cat /etc/quorate/ca.crt")).not.toBe(oldCa);
     const after = await keys();
     expect(after.map((key) => before.includes(key))).toEqual([false, false, true]);
     await hosts.host(8).boot();
     await untilConverged(cluster);
+    await expectConsoleTrustedBy(hosts.host(8));
+    const ownKeys = () => hosts.host(2).run("grep -c '^# ' /etc/quorate/node-2.key");
+    await expect.poll(ownKeys, { timeout: 60_000 }).toBe("1\n");
   });
 
   it("continue with one host of three, and the two that return form no cluster of their own", async () => {

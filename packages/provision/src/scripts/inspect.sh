@@ -67,6 +67,10 @@ part keys; (cd /etc/quorate && [ -e authkey ] && keys_digest)
 part cluster-mark; [ -e /etc/quorate/route-password ] && sha256sum < /etc/quorate/route-password | cut -c1-16
 part certificates; cat /etc/quorate/cluster.crt /etc/quorate/ca.crt
 part console-certificate; cat /etc/quorate/console.crt
+part secrets
+[ ! -s /etc/quorate/notify.conf ] || echo notify
+[ -z "$(ls -A /etc/libvirt/secrets)" ] || echo libvirt
+[ -z "$(ls -A /var/lib/quorate/replication)" ] || echo replication
 part host-keys; grep -H '^# ' /etc/quorate/node-*.key
 part node-env; cat /etc/quorate/node.env
 part state; ls -A /var/lib/quorate

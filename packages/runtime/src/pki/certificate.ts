@@ -7,6 +7,7 @@ import {
   type KeyObject,
   randomBytes,
   sign,
+  type X509Certificate,
 } from "node:crypto";
 import { addressBytes } from "@quorate/contracts/addresses";
 import {
@@ -48,15 +49,18 @@ interface Extension {
 
 /**
  * Creates a CA and one certificate that all nodes use, both as client and as server. The CA's key is discarded, so
- * nobody can issue a second certificate.
+ * nobody can issue a second certificate. Each replacement has a higher `generation` than the one before.
  */
 export function createClusterCertificate(
   clusterName: string,
   addresses: readonly string[],
+  generation = 0,
 ): ClusterCertificate {
   const authority = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const node = generateKeyPairSync("ec", { namedCurve: "P-256" });
-  const authorityName = distinguishedName(`${clusterName} authority`);
+  const authorityName = distinguishedName(
+    generation === 0 ? `${clusterName} authority` : `authority ${generation} of ${clusterName}`,
+  );
   const caPem = certificate({
     issuer: authorityName,
     subject: authorityName,
@@ -76,6 +80,10 @@ export function createClusterCertificate(
     certificatePem,
     keyPem: node.privateKey.export({ type: "pkcs8", format: "pem" }),
   };
+}
+
+export function generationOf({ issuer }: X509Certificate): number {
+  return Number(/^CN=authority (\d{1,15}) of /.exec(issuer)?.[1] ?? 0);
 }
 
 function authorityExtensions(key: KeyObject): Extension[] {

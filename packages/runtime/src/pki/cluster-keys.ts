@@ -2,8 +2,8 @@ import { createPrivateKey, randomBytes, X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
-import { createClusterCertificate } from "./certificate.ts";
 import { KEY_FILES } from "./key-files.ts";
+import { certificateFiles, finishCertificateChange, newSharedCertificate } from "./shared-certificate.ts";
 import { readRoutePassword } from "../bus/nats-server.ts";
 import { writeFileDurablySync } from "../storage/durable-file.ts";
 
@@ -30,18 +30,7 @@ function newRoutePassword(): KeyFile {
 }
 
 function newCertificate(config: ClusterConfig): KeyFile[] {
-  // The certificate lists only addresses, which nodes and the API's clients connect to. A name may not be ASCII, and
-  // nats-server refuses such names.
-  const addresses = [
-    ...config.nodes.flatMap((node) => node.addresses),
-    ...config.clusterIps.map(({ address }) => address),
-  ];
-  const certificate = createClusterCertificate(config.clusterName, addresses);
-  return [
-    { name: KEY_FILES.key, content: Buffer.from(certificate.keyPem), mode: 0o600 },
-    { name: KEY_FILES.ca, content: Buffer.from(certificate.caPem), mode: 0o644 },
-    { name: KEY_FILES.certificate, content: Buffer.from(certificate.certificatePem), mode: 0o644 },
-  ];
+  return certificateFiles(newSharedCertificate(config));
 }
 
 /** Generates the key files that all nodes of a new cluster share, without writing them to disk. */
@@ -61,10 +50,10 @@ export function createClusterKeys(keysDir: string, config: ClusterConfig): strin
 
   if (missing(KEY_FILES.authkey)) write(newAuthkey());
   if (missing(KEY_FILES.routePassword)) write(newRoutePassword());
-  const certificateFiles = [KEY_FILES.ca, KEY_FILES.certificate, KEY_FILES.key];
-  const missingFiles = certificateFiles.filter(missing);
+  const names = [KEY_FILES.ca, KEY_FILES.certificate, KEY_FILES.key];
+  const missingFiles = names.filter(missing);
   if (missingFiles.length > 0) {
-    if (missingFiles.length < certificateFiles.length) {
+    if (missingFiles.length < names.length) {
       throw new QuorateError(
         "KEY_INVALID",
         `${keysDir} has only a part of the cluster certificate; ${missingFiles.join(", ")} missing.`,
@@ -79,6 +68,7 @@ export function createClusterKeys(keysDir: string, config: ClusterConfig): strin
 
 /** Throws QuorateError KEY_INVALID or KEY_MODE with the remedy when a key cannot be used as it is. */
 export function checkClusterKeys(keysDir: string): void {
+  finishCertificateChange(keysDir);
   for (const name of Object.values(KEY_FILES).sort()) {
     const path = join(keysDir, name);
     let mode: number;

@@ -80,11 +80,27 @@ export function makeHostKey(keysDir: string, node: NodeId): HostKey {
   const sinceMs = Math.floor(Date.now() / 1000) * 1000;
   const pem = privateKey.export({ type: "pkcs8", format: "pem" });
   const key: HostKey = { name: nameOf(privateKey), sinceMs, pem };
-  const retained = [...readHostKeys(keysDir, node), key].slice(-MAX_RETAINED_KEYS);
-  const text = retained.map((each) => `# ${each.name} ${new Date(each.sinceMs).toISOString()}\n${each.pem}`);
+  writeHostKeys(keysDir, node, [...readHostKeys(keysDir, node), key].slice(-MAX_RETAINED_KEYS));
+  return key;
+}
+
+/** Returns the keys that are older than all that the node list has for this host. */
+export function retiredKeys(held: readonly HostKey[], listed: readonly string[]): HostKey[] {
+  const oldest = held.findIndex(({ name }) => listed.includes(name));
+  return held.slice(0, Math.max(0, oldest));
+}
+
+/** Throws QuorateError. */
+export function deleteRetiredKeys(keysDir: string, node: NodeId, listed: readonly string[]): void {
+  const held = readHostKeys(keysDir, node);
+  const { length } = retiredKeys(held, listed);
+  if (length > 0) writeHostKeys(keysDir, node, held.slice(length));
+}
+
+function writeHostKeys(keysDir: string, node: NodeId, keys: readonly HostKey[]): void {
+  const text = keys.map((each) => `# ${each.name} ${new Date(each.sinceMs).toISOString()}\n${each.pem}`);
   mkdirSync(keysDir, { recursive: true, mode: 0o700 });
   writeFileDurablySync(hostKeyPath(keysDir, node), text.join(""), { mode: 0o600 });
-  return key;
 }
 
 function nameOf(key: KeyObject): string {

@@ -1,5 +1,5 @@
 import { COMMON_KEY, type NodeId, type HeartbeatSender } from "@quorate/contracts";
-import { type HostKey, keyTableDigest, sharedSecret } from "@quorate/runtime";
+import { type HostKey, keyTableDigest, retiredKeys, sharedSecret } from "@quorate/runtime";
 import { type ClusterKey, clusterKeyOf } from "./key-file.ts";
 
 /** What a node reports about keys in each heartbeat. */
@@ -37,6 +37,11 @@ export class KeyTable {
   readonly #nowMs: () => number;
   readonly #secrets = new Map<string, ClusterKey | null>();
   readonly #heard = new Map<NodeId, { key: ClusterKey; note: KeyNote }>();
+  /**
+   * This host's former keys that a peer is known not to need. Anyone who has a copy of one can compute its secret with the
+   * peer's current key, and so pose as that peer.
+   */
+  readonly #refused = new Map<NodeId, readonly string[]>();
   #own: readonly HostKey[];
   #listed: ReadonlyMap<NodeId, readonly string[]>;
   #former: { listed: ReadonlyMap<NodeId, readonly string[]>; untilMs: number };
@@ -81,12 +86,18 @@ export class KeyTable {
       const isHeard = names.has(COMMON_KEY) || this.#namesOf(this.#self).has(COMMON_KEY);
       return isHeard ? this.#common : undefined;
     }
-    return this.#keyIn(names, id);
+    return this.#keyIn(names, id, this.#refused.get(node));
   }
 
   /** Records that a datagram from `node` was authenticated with this key. */
   heard(node: NodeId, key: ClusterKey, note: KeyNote): void {
     this.#heard.set(node, { key, note });
+    if (note.table !== this.#name) return;
+    const retired = retiredKeys(this.#own, this.#listed.get(this.#self) ?? []);
+    this.#refused.set(
+      node,
+      retired.map(({ name }) => name),
+    );
   }
 
   /** The key with which to seal datagrams for `node`. */
@@ -138,11 +149,11 @@ export class KeyTable {
     return new Set(listed.length === 0 ? [] : [...listed, ...(former ?? [])]);
   }
 
-  #keyIn(names: Iterable<string>, id: number): ClusterKey | undefined {
+  #keyIn(names: Iterable<string>, id: number, refused: readonly string[] = []): ClusterKey | undefined {
+    const usable = this.#own.filter(({ name }) => !refused.includes(name)).reverse();
     for (const name of names) {
       if (name === COMMON_KEY && id === this.#common.id) return this.#common;
-      const keys =
-        name === COMMON_KEY ? [] : this.#own.toReversed().map((own) => this.#secretWith(own, name));
+      const keys = name === COMMON_KEY ? [] : usable.map((own) => this.#secretWith(own, name));
       const found = keys.find((key) => key?.id === id);
       if (found != null) return found;
     }

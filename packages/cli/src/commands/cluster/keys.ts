@@ -25,6 +25,7 @@ import type { Output, CommandResult } from "../../output.ts";
 import { withSession, type SessionOptions } from "../../ssh-session.ts";
 import { formatTable } from "../../table.ts";
 import { propose, withBus } from "../config/change.ts";
+import { CERTIFICATE_OUTCOMES, type CertificateState, certificateState } from "./certificate-state.ts";
 
 export interface KeysOptions extends SessionOptions {
   /** A host of the cluster on which to run the command. Defaults to this host. */
@@ -73,9 +74,45 @@ async function queryKeys(bus: Bus, self: NodeId): Promise<ClusterKeyState> {
   return { config, self, statuses };
 }
 
+/** Asks the nodes that run. It is pending if one of them does not answer. */
+async function queryCertificate(
+  bus: Bus,
+  nodes: readonly NodeConfig[],
+  running: readonly NodeId[],
+): Promise<CertificateState> {
+  const ask = (id: NodeId) => bus.request("config-distributor", "status", id, {}, ASK_LIMIT_MS);
+  const answers = await Promise.all(running.map(ask)).catch(() => []);
+  return certificateState(
+    nodes,
+    answers.map(({ certificate }) => certificate),
+  );
+}
+
+/** Waits for the master, which replaces the certificate by itself. */
+async function settledCertificate(running: readonly NodeId[]): Promise<CertificateState> {
+  let state: CertificateState = "pending";
+  const isSettled = async () => {
+    state = await withBus({}, async (bus, { nodeId }) =>
+      queryCertificate(bus, (await queryKeys(bus, nodeId)).config.nodes, running),
+    ).catch((error: unknown) => {
+      if (error instanceof QuorateError && TRANSIENT_ERRORS.includes(error.code)) return "pending" as const;
+      throw error;
+    });
+    return state !== "pending";
+  };
+  await poll(isSettled, { everyMs: POLL_MS, limitMs: SETTLE_LIMIT_MS });
+  return state;
+}
+
 export async function showKeys(options: KeysOptions, output: Output): Promise<CommandResult> {
   if (options.via !== undefined) return runRemotely(options.via, "quorate keys", options, output);
-  const { config, statuses } = await withBus({}, (bus, { nodeId }) => queryKeys(bus, nodeId));
+  const { config, statuses, certificate } = await withBus({}, async (bus, { nodeId }) => {
+    const seen = await queryKeys(bus, nodeId);
+    return {
+      ...seen,
+      certificate: await queryCertificate(bus, seen.config.nodes, [...seen.statuses.keys()]),
+    };
+  });
   const lines = config.nodes.map(({ id, addresses, keys = [COMMON_KEY] }) => {
     const [key = COMMON_KEY, before = null] = keys;
     const host = statuses.get(id);
@@ -109,10 +146,15 @@ export async function showKeys(options: KeysOptions, output: Output): Promise<Co
     ...(lines.some(({ key }) => key === COMMON_KEY)
       ? ["All hosts have one common key. To give each its own: quorate keys rotate"]
       : []),
+    ...(certificate === "pending"
+      ? [
+          "Not all hosts have the cluster's new certificate yet. If that lasts, see on the master: quorate log config-distributor",
+        ]
+      : []),
   ];
   const head = ["host", "node", "key", "since", "certificate until", "also valid"];
   return {
-    json: { keys: lines },
+    json: { keys: lines, certificate },
     text: [formatTable([head, ...rows]), ...notes.map((note) => `\n${note}\n`)].join(""),
   };
 }
@@ -147,19 +189,46 @@ export async function rotateKeys(options: RotateOptions, output: Output): Promis
     const planned = { cluster, nodes: asked, without: [...left, ...silent.map(({ id }) => id)] };
     if (options.dryRun === true) return { json: planned, text: "Nothing was done (--dry-run).\n" };
     await confirm(true);
+    // Under the common key, hosts with different certificates could not connect.
+    if (common && (await settledCertificate(asked)) === "pending") {
+      const message = "Nothing was done. Not all hosts have the cluster's new certificate yet.";
+      throw new QuorateError("REQUEST_TIMEOUT", message, "See on the master: quorate log config-distributor");
+    }
     const wanted = isUnderWay
       ? new Map<NodeId, string>()
       : common
         ? commonFor(asked)
         : await createNewKeys(asked);
     await completeRotation(wanted, asked, progress);
+    const certificate = await settledCertificate(asked);
     const took = seconds();
-    const away = silent.map(({ id }) => `\nNode ${id} is down and keeps its key, so it can come back.`);
-    const what = common
-      ? "All nodes use the common key"
-      : "Each host uses its own key, and no other key is valid";
-    return { json: { ...planned, seconds: took }, text: `\n${what}, after ${took} s.${away.join("")}\n` };
+    // An interrupted change is finished in its own direction.
+    const isCommon = isUnderWay
+      ? nodes.some(({ keys = [] }) => keys.length > 1 && keys[0] === COMMON_KEY)
+      : common;
+    const text = isCommon
+      ? `All nodes use the common key, after ${took} s. Hosts that were removed may still have it.`
+      : rotatedText(seen.config, planned.without, certificate, took);
+    return { json: { ...planned, seconds: took, certificate }, text: `\n${text}\n` };
   });
+}
+
+function rotatedText(
+  { witness }: ClusterConfig,
+  away: readonly NodeId[],
+  certificate: CertificateState,
+  took: number,
+): string {
+  return [
+    `Each host${away.length > 0 ? " that is up" : ""} uses its own new key, after ${took} s.`,
+    ...away.map(
+      (id) =>
+        `Node ${id} keeps its key, so it can come back. Until you then repeat this command, old keys can pose as that node.`,
+    ),
+    ...(witness === undefined ? [] : ["The witness keeps its key, which no host has."]),
+    CERTIFICATE_OUTCOMES[certificate],
+    "Other secrets, such as those of power devices and replicated disks, stay valid: keys.md in the manual lists them.",
+  ].join("\n");
 }
 
 /**

@@ -1,19 +1,19 @@
 /** `quorate node add`, `remove` and `replace`: these change one node of a running cluster at a time. */
 import { randomUUID } from "node:crypto";
 import { findNode } from "@quorate/queries";
-import { type ClusterConfig, haveOwnKeys, HostNames, QuorateError } from "@quorate/contracts";
+import { type ClusterConfig, HostNames, QuorateError } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import {
   acceptKeyScript,
   addressesFor,
   applyScript,
-  type ChangePlan,
   type ChangeStep,
   CLEAR_SCRIPT,
   type Finding,
   type Hosts,
   reportLate,
   linkFindings,
+  otherSecrets,
   ownKeyScript,
   type NodeChange,
   planChange,
@@ -22,7 +22,6 @@ import {
   readKeys,
   readKeysScript,
   rekeyScript,
-  rotateKeysScript,
   reviveScript,
   type RunningCluster,
   runningOn,
@@ -45,10 +44,12 @@ import {
 import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { withSession } from "../../ssh-session.ts";
+import type { CertificateState } from "../cluster/certificate-state.ts";
 import { connectToNewHosts } from "../cluster/new-host-keys.ts";
 import { offerPorts, openingText, openPorts, type PortOptions } from "../cluster/open-ports.ts";
 import { installAndTest, testInstalled } from "../cluster/test-new-hosts.ts";
 import { CHANGE_STEP_LABELS, changePlanText } from "./add-remove-text.ts";
+import { revokeKeys, untilReplaced } from "./revoke-keys.ts";
 
 export interface ChangeOptions extends PortOptions {
   /** Hosts through which the cluster is reached. Defaults to this host. */
@@ -125,16 +126,35 @@ export async function changeNodes(
       done = batch?.steps[0] ?? null;
       return batch;
     };
-    const inspect = async () => (last = await inspectAfter(done, set, last));
+    let certificate: CertificateState = "pending";
+    const inspect = async () => {
+      if (done?.kind === "unlist") {
+        // A host that joins afterwards must get the new certificate.
+        progress("Waiting for the cluster's new certificate…");
+        const members = last.get(done.host)?.status?.members ?? [];
+        certificate = await untilReplaced(set.shell(done.host), done.node, members);
+      }
+      return (last = await inspectAfter(done, set, last));
+    };
     const after = await executePlan(hosts, { next, inspect, labels: CHANGE_STEP_LABELS, progress });
     const ended = planChange(change, after);
     if (wanted.join !== null && invitee === null && ended.cluster !== null)
       await storeNameOf(wanted.join, ended.cluster, after, set, progress);
     const members = ended.actor?.view ?? [];
-    const note = change.leave === null ? "" : await rotateKeysAfterLeave(ended, set, progress);
+    const revoked =
+      change.leave === null
+        ? null
+        : await revokeKeys(change.leave, ended, { set, progress, known: certificate });
+    const secrets = revoked === null ? [] : otherSecrets(cluster.config, [...found.hosts.values()]);
     const took = seconds();
-    const text = `\nDone after ${took} s. These nodes are joined: ${members.map((id) => output.hosts.short(id)).join(", ")}.${note}\n`;
-    return { json: { ...planned, members, seconds: took }, text };
+    const lines = [
+      `Done after ${took} s. These nodes are joined: ${members.map((id) => output.hosts.short(id)).join(", ")}.`,
+      ...(revoked === null ? [] : [revoked.text]),
+      ...(secrets.length === 0 ? [] : ["These stay valid. Change them unless that host's disks are wiped:"]),
+      ...secrets.map((secret) => `  - ${secret}`),
+    ];
+    const left = revoked === null ? {} : { certificate: revoked.certificate, otherSecrets: secrets };
+    return { json: { ...planned, members, seconds: took, ...left }, text: `\n${lines.join("\n")}\n` };
   });
 }
 
@@ -156,11 +176,15 @@ async function inspectAfter(step: ChangeStep | null, set: HostSet, before: Hosts
   if (step === null) return before;
   switch (step.kind) {
     case "list":
-    case "unlist":
     case "vote":
     case "await":
     case "accept":
       return await set.reinspect([step.host], before);
+    case "unlist": {
+      // The hosts that run have new key files.
+      const running = [...before].flatMap(([host, { status }]) => (status === null ? [] : [host]));
+      return await set.reinspect(running, before);
+    }
     case "stop": {
       // All other nodes see this one leave, and may have a new master.
       const others = [...before.keys()].filter((host) => host !== step.host);
@@ -198,24 +222,6 @@ async function tryPorts(
     else findings.push(...closed.map((finding) => ({ ...finding, isFatal: false })));
   }
   return findings;
-}
-
-/**
- * Rotates to per-host keys after a node has left, because its host may still have the common key or a backup of it.
- * With per-host keys nothing needs to be done. Returns a note for the user.
- */
-async function rotateKeysAfterLeave(
-  { cluster, actor }: ChangePlan,
-  set: HostSet,
-  progress: (text: string) => void,
-): Promise<string> {
-  const good = " The old keys of the node are no longer valid.";
-  if (cluster === null || actor === null || haveOwnKeys(cluster.config.nodes)) return good;
-  progress("Giving each host its own key…");
-  const reply = await set.shell(actor.host).run(rotateKeysScript({}));
-  if (reply.code === 0) return good;
-  const { message } = scriptError(actor.host, "give each host its own key", reply);
-  return `\nThe old keys of the node are still valid. ${message}\n  Then: quorate keys rotate`;
 }
 
 /** The step as `--json` shows it. The configuration text is left out; `quorate config show` prints that. */

@@ -24,6 +24,17 @@ export const ConfigHistoryEntrySchema = z.object({
   reason: ReasonSchema,
 });
 
+/** A host's copy of the certificate that all hosts share. */
+const CertificateStatusSchema = z.object({
+  /** Each replacement has a higher one. The first certificate has 0. */
+  generation: z.int().min(0),
+  /** The digest of the keys in the host's node list. */
+  table: z.string(),
+  /** Somebody who could read its key has left the node list. */
+  isDue: z.boolean(),
+});
+export type CertificateStatus = z.infer<typeof CertificateStatusSchema>;
+
 /** A config-distributor that is not on the master forwards `propose` to the master's. */
 export const DISTRIBUTOR_REQUESTS = {
   recording,
@@ -39,7 +50,19 @@ export const DISTRIBUTOR_REQUESTS = {
       problems: z.array(ReasonSchema),
       /** As this host has stored it, whether committed or not. */
       maintenance: MaintenanceSchema.optional(),
+      /** Older versions omit this, and cannot replace the certificate. */
+      certificate: CertificateStatusSchema.optional(),
     }),
+  })),
+  /** Returns the shared certificate and its key, encrypted for the listed key of `node`. */
+  "certificate-get": verb(() => ({
+    request: z.object({ node: NodeIdSchema }),
+    answer: answer({ sealed: z.string() }),
+  })),
+  /** Stores what `node` has encrypted for this host, if that certificate is newer. */
+  "certificate-store": verb(() => ({
+    request: z.object({ node: NodeIdSchema, sealed: z.string() }),
+    answer: answer({}),
   })),
   /**
    * Fetches this node's newest config revision. The request carries the caller's term, and a node that is behind

@@ -9,7 +9,7 @@ import { ACTUATOR_REQUESTS } from "./failover-actuator.ts";
 import { DISTRIBUTOR_REQUESTS } from "./config-distributor.ts";
 import { VM_SCREEN_REQUESTS } from "./vm-screens.ts";
 
-export { ConfigHistoryEntrySchema } from "./config-distributor.ts";
+export { type CertificateStatus, ConfigHistoryEntrySchema } from "./config-distributor.ts";
 export { FailureSchema } from "./verb.ts";
 export { SCREEN_CHUNK_BYTES, SCREEN_READ_WAIT_MS } from "./vm-screens.ts";
 export type { DefinitionChange } from "./vm-commands.ts";

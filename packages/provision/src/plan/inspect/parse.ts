@@ -111,6 +111,7 @@ export function readInspection(output: string, mark: string, nowMs: number): Hos
     clusterMark: part("cluster-mark") || null,
     certificates: part("certificates"),
     consoleCertificate: part("console-certificate"),
+    secrets: nonEmptyLines(part("secrets")),
     hostKeys: [...part("host-keys").matchAll(/^\S*\/node-(\d+)\.key:# (\S+)/gm)].map(([, node, key = ""]) => {
       return { node: Number(node), key };
     }),
