@@ -28,6 +28,7 @@ mkdir -p %{buildroot}
 cp -al %{tree}/. %{buildroot}
 
 %post
+systemd-sysusers quorate.conf
 # `quorate upgrade --back` needs this package's file later, and rpm cannot rebuild it. The package manager has it open now.
 mkdir -p /var/cache/quorate/packages && cd /var/cache/quorate/packages || exit 0
 for file in /proc/$PPID/fd/*; do
@@ -64,6 +65,7 @@ systemctl --quiet disable quorate.service quorate-gates.service quorate-witness.
 /usr/lib/firewalld/services/*
 /usr/lib/NetworkManager/conf.d/*
 /usr/lib/systemd/system/*
+/usr/lib/sysusers.d/*
 /usr/share/bash-completion/completions/*
 /usr/share/doc/quorate
 /usr/share/fish/vendor_completions.d/*

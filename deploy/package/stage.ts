@@ -63,6 +63,7 @@ export async function stage(plan: Plan, zshDirectory: string): Promise<Program[]
     "usr/lib/systemd/system/system.slice.d/10-quorate.conf",
     readFileSync(join(units, "system-slice.conf")),
   );
+  save("usr/lib/sysusers.d/quorate.conf", readFileSync(join(units, "sysusers.conf")));
   save("usr/share/bash-completion/completions/quorate", await cliOutput("completion", "bash"));
   save(`usr/share/zsh/${zshDirectory}/_quorate`, await cliOutput("completion", "zsh"));
   save("usr/share/fish/vendor_completions.d/quorate.fish", await cliOutput("completion", "fish"));

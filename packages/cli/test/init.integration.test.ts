@@ -134,7 +134,7 @@ describe("quorate init", () => {
 
   it("is refused while the node runs, because it would overwrite the new state", async () => {
     await initNode(options);
-    const evaluator = await lockDirectory(options.stateDir);
+    const evaluator = lockDirectory(options.stateDir);
     try {
       const refusalError = await failure(() => initNode({ ...options, force: true }));
       expect(refusalError).toMatchObject({ code: "ALREADY_RUNNING" });

@@ -2,14 +2,15 @@ import { createHmac, timingSafeEqual } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { COMMON_KEY, type NodeId } from "@quorate/contracts";
-import { isSignedByHost, signAsHost, usableHostKeys } from "@quorate/runtime";
+import { isSignedByHost, signAsHost, readRoutePassword, usableHostKeys } from "@quorate/runtime";
 import type { RunningConfig } from "./running-config.ts";
 
 const PURPOSE = "console session";
 
 /**
  * Signs cookies with this host's key. A signature holds only while its key is in the node list, so neither a removed host nor a
- * copy of old keys can make a login. The common key has the format of released versions.
+ * copy of old keys can make a login. Membership and the nats-server hold the host's key too, so what is signed depends on two
+ * shared secrets, of which each of them lacks one.
  */
 export class CookieSigner {
   readonly #config: Pick<RunningConfig, "read">;
@@ -26,17 +27,19 @@ export class CookieSigner {
   sign(body: string): string {
     const listed = this.#listedKeys();
     const own = this.#ownKeys().findLast(({ name }) => listed.includes(name));
-    if (own === undefined) return `${body}.${this.#commonSignature(body)}`;
-    return `${body}.${signAsHost(own, `${PURPOSE} ${body}`).toString("base64url")}.${own.name}`;
+    const digest = this.#digest(body);
+    if (own === undefined) return `${body}.${digest}`;
+    return `${body}.${signAsHost(own, `${PURPOSE} ${digest}`).toString("base64url")}.${own.name}`;
   }
 
   /** Returns the body, or null unless a valid key has signed it. */
   open(value: string): string | null {
     const [body = "", signature = "", key = COMMON_KEY] = value.split(".");
     if (!this.#listedKeys().includes(key)) return null;
+    const digest = this.#digest(body);
     if (key !== COMMON_KEY)
-      return isSignedByHost(key, `${PURPOSE} ${body}`, Buffer.from(signature, "base64url")) ? body : null;
-    const [given, expected] = [Buffer.from(signature), Buffer.from(this.#commonSignature(body))];
+      return isSignedByHost(key, `${PURPOSE} ${digest}`, Buffer.from(signature, "base64url")) ? body : null;
+    const [given, expected] = [Buffer.from(signature), Buffer.from(digest)];
     return given.length === expected.length && timingSafeEqual(given, expected) ? body : null;
   }
 
@@ -50,8 +53,9 @@ export class CookieSigner {
     return usableHostKeys(dirname(this.#authkeyFile), this.#self);
   }
 
-  #commonSignature(body: string): string {
-    const key = createHmac("sha256", readFileSync(this.#authkeyFile)).update(PURPOSE).digest();
+  #digest(body: string): string {
+    const purpose = `${PURPOSE} ${readRoutePassword(dirname(this.#authkeyFile))}`;
+    const key = createHmac("sha256", readFileSync(this.#authkeyFile)).update(purpose).digest();
     return createHmac("sha256", key).update(body).digest("base64url");
   }
 }

@@ -1,5 +1,4 @@
 /** The hooks that decide who may use a route. They run before validation, so a stranger learns nothing from it. */
-import { TLSSocket } from "node:tls";
 import { hasExpired, mayOperateVms, mayRun, QuorateError, ROLE_RIGHTS } from "@quorate/contracts";
 import { failureJson, type Session } from "@quorate/queries";
 import { AUTHENTICATED_EVENT } from "@quorate/runtime";
@@ -142,5 +141,5 @@ function bearerOf({ headers }: FastifyRequest): string | null {
 
 /** It looks at the connection itself, because headers such as X-Forwarded-Proto are the client's to choose. */
 function isConfidential({ socket }: FastifyRequest): boolean {
-  return socket instanceof TLSSocket || LOOPBACK_ADDRESS.test(socket.remoteAddress ?? "");
+  return "encrypted" in socket || LOOPBACK_ADDRESS.test(socket.remoteAddress ?? "");
 }

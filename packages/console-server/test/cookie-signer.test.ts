@@ -1,4 +1,4 @@
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type ClusterConfig, COMMON_KEY } from "@quorate/contracts";
 import { makeHostKey } from "@quorate/runtime";
@@ -12,11 +12,12 @@ function cluster() {
   const keysDir = temporaryDirectory();
   const authkeyFile = join(keysDir, "authkey");
   writeFileSync(authkeyFile, "k".repeat(128));
+  writeFileSync(join(keysDir, "route-password"), "p".repeat(43));
   const keys = new Map([2, 4].map((id) => [id, [COMMON_KEY]]));
   const read = () => ({ nodes: [...keys].map(([id, names]) => ({ id, keys: names })) }) as ClusterConfig;
   const rotate = () => keys.forEach((_, id) => keys.set(id, [makeHostKey(keysDir, id).name]));
   const signerOf = (id: number) => new CookieSigner({ read }, authkeyFile, id);
-  return { keys, rotate, two: signerOf(2), four: signerOf(4) };
+  return { keysDir, keys, rotate, two: signerOf(2), four: signerOf(4) };
 }
 
 it("accepts another host's cookie until the keys are rotated", () => {
@@ -37,6 +38,22 @@ it("accepts nothing that a removed host can sign", () => {
   const withCommonKey = four.sign("root");
   expect([withOwnKey, withCommonKey, kept].map((each) => two.open(each))).toEqual([null, null, "anna"]);
 });
+
+it.each(["authkey", "route-password"])(
+  "accepts nothing from a process that has the host's key, but not %s",
+  (file) => {
+    const { keysDir, rotate, two } = cluster();
+    const path = join(keysDir, file);
+    const secret = readFileSync(path);
+    for (let round = 0; round < 2; round += 1) {
+      writeFileSync(path, "x".repeat(128));
+      const cookie = two.sign("root");
+      writeFileSync(path, secret);
+      expect(two.open(cookie)).toBeNull();
+      rotate();
+    }
+  },
+);
 
 it.each([false, true])("opens no other body than the signed one (own keys: %s)", (hasOwnKeys) => {
   const { rotate, two } = cluster();

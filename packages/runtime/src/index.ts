@@ -6,12 +6,11 @@ export {
   DEFAULT_KEYS_DIR,
   DEFAULT_RUN_DIR,
   DEFAULT_STATE_DIR,
-  type NodeFile,
   notifyFilePath,
-  readNodeFile,
   readRunningConf,
   type ServiceContext,
 } from "./process/service-context.ts";
+export { type NodeFile, readNodeFile, USER_DIRECTORIES, userDirectory } from "./process/node-file.ts";
 export { LoopClock } from "./process/loop-clock.ts";
 export { BoottimeJumpDetector, bootId, monotonicUs } from "./process/clock.ts";
 export { StallWatch } from "./process/stall-watch.ts";
@@ -19,6 +18,12 @@ export { warmUpWhenSettled } from "./process/warm-up.ts";
 export { ReportQueue } from "./telemetry/report-queue.ts";
 export { SUCCESSOR_VARIABLE, SUCCESSOR_READY, type TakeoverMessage } from "./process/successor.ts";
 export { installedVersion, QUORATE_VERSION } from "./version.ts";
+
+// The processes that run without root.
+export { type Account, dropPrivileges, NO_NEW_PRIVILEGES } from "./process/drop-privileges.ts";
+export { findUsers, isPublicDirectory, UNNAMED_IDS, type Users } from "./process/users.ts";
+export { readMembershipKeys, writeMembershipFiles } from "./process/membership-files.ts";
+export { loopbackListener } from "./listeners.ts";
 
 // The bus: the connection to the local nats-server, its credentials, and events.
 export { Bus, type BusSubscription } from "./bus/bus.ts";
@@ -53,10 +58,11 @@ export {
   sealCertificate,
   storeSharedCertificate,
 } from "./pki/shared-certificate.ts";
-export { certificateExpiry } from "./pki/bus-identity.ts";
+export { isOlderServerRunning, runningServerConfPath, serverConfPath } from "./bus/server-files.ts";
 
 // State that outlives a process, on disk or in the run directory.
 export {
+  overwriteStateFileSync,
   type RefusedFile,
   readStateFile,
   refusedStateFiles,
@@ -88,7 +94,7 @@ export { LOW_SPACE_BYTES, freeSpaceBytes } from "./storage/free-space.ts";
 export { createLogger, type Logger, RateLimit } from "./telemetry/logger.ts";
 export { Metrics } from "./telemetry/metrics.ts";
 export { type HealthAnswer, type HealthPort, healthPortOf, serveHealth } from "./telemetry/health.ts";
-export { httpServer } from "./telemetry/http-server.ts";
+export { httpServer, loadFastify } from "./telemetry/http-server.ts";
 export { DecisionRecorder, DECISION_BUFFER_SIZE, recordBus } from "./telemetry/decision-recorder.ts";
 
 // Recordings of the cores' inputs and results, for replay.
@@ -101,7 +107,7 @@ export {
   serveRecording,
 } from "./recording/serve-recording.ts";
 export { type RecordingOrigin, RECORDING_FORMAT, sealRecording } from "./recording/sealed-recording.ts";
-export { type CrashRecording, crashRecordings } from "./recording/crash-recording.ts";
+export { type CrashRecording, crashRecordings, reserveCrashRecording } from "./recording/crash-recording.ts";
 export { decodeTagged, encodeTagged } from "./recording/tagged-json.ts";
 
 // This host's addresses.
@@ -113,6 +119,6 @@ export { hostAddresses } from "./host-addresses.ts";
 export { checkClusterKeys, createClusterKeys, newClusterKeys } from "./pki/cluster-keys.ts";
 export { commandText, issuer, issuerForEach, person, withCommandLine } from "./process/command-issuer.ts";
 export { canOthersChange } from "./process/program-path.ts";
-export { AUTHENTICATED_EVENT, limitConnections, limitStrangers } from "./telemetry/connection-limits.ts";
+export { AUTHENTICATED_EVENT, limitConnections } from "./telemetry/connection-limits.ts";
 export { LogoutFiles } from "./storage/logout-files.ts";
 export { JournaldCopy } from "./telemetry/journald.ts";

@@ -1,11 +1,12 @@
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { eventSubject, localSubject, requestSubject } from "@quorate/contracts";
+import { eventSubject, localSubject, requestSubject, vmSubject } from "@quorate/contracts";
 import { until } from "@quorate/testing";
 import { connect, type NatsConnection } from "nats";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { breakRoute, makeHostKey } from "../src/index.ts";
+import { membershipLogin } from "../src/bus/credentials.ts";
 import { type NatsServerCredentials, renderNatsServerConf } from "../src/bus/nats-server.ts";
 import { type MessageIdentity, messageIdentity } from "../src/pki/bus-identity.ts";
 import { freePort } from "./free-port.ts";
@@ -56,8 +57,8 @@ let clients: NatsConnection[];
 let ports: number[];
 const addresses = ["127.0.0.2", "127.0.0.3"];
 
-async function client(index: number, who: "service" | "reader"): Promise<NatsConnection> {
-  const { user, password: pass } = secrets[who];
+async function client(index: number, who: "service" | "reader" | "membership"): Promise<NatsConnection> {
+  const { user, password: pass } = { ...secrets, membership: membershipLogin(secrets.service.password) }[who];
   const connection = await connect({ servers: `nats://127.0.0.1:${ports[index]}`, user, pass });
   clients.push(connection);
   return connection;
@@ -88,6 +89,54 @@ async function startPair(pathsOf: (index: number) => MessageIdentity): Promise<n
 }
 
 describe("a node's nats-server", () => {
+  it("lets membership use its own subjects and answer other nodes, and nothing else", async () => {
+    const paths = makeCertificate();
+    await startPair(() => paths);
+    const [service, far, membership] = await Promise.all([
+      client(0, "service"),
+      client(1, "service"),
+      client(0, "membership"),
+    ]);
+    const status = requestSubject("VMmanager", 1, "membership", "status");
+    const own = [
+      localSubject("VMmanager", 1, "heard"),
+      eventSubject("VMmanager", 1, "membership", "reach_changed"),
+    ];
+    const forOwn = localSubject("VMmanager", 1, "ballot");
+    const others = [
+      localSubject("VMmanager", 1, "grant"),
+      localSubject("VMmanager", 2, "heard"),
+      eventSubject("VMmanager", 1, "quorum", "role_changed"),
+      requestSubject("VMmanager", 1, "quorum-evaluator", "drain"),
+      vmSubject("VMmanager", 1, "tunnel"),
+      "_INBOX.other",
+    ];
+    const received: string[] = [];
+    for (const subject of [
+      forOwn,
+      ...others,
+      ">",
+      "quorate.v1.VMmanager.1.>",
+      "quorate.v1.VMmanager.1.local.*",
+    ])
+      membership.subscribe(subject, {
+        callback: (error, message) => void (error ?? received.push(message.subject)),
+      });
+    membership.subscribe(status, { callback: (_error, message) => void message.respond("well") });
+    await expect.poll(async () => (await far.request(status)).string(), { timeout: 20_000 }).toBe("well");
+
+    for (const subject of [...others, forOwn]) service.publish(subject);
+    await until("its own message", () => received.includes(forOwn));
+    expect(received).toEqual([forOwn]);
+
+    const sent: string[] = [];
+    service.subscribe(">", { callback: (_error, message) => void sent.push(message.subject) });
+    await service.flush();
+    for (const subject of [...others, forOwn, ...own]) membership.publish(subject);
+    await until("its own messages", () => own.every((subject) => sent.includes(subject)));
+    expect(sent).toEqual(own);
+  });
+
   it("joins its peers by mutual TLS; a stock client reads events of all nodes and nothing else", async () => {
     const paths = makeCertificate();
     await startPair(() => paths);

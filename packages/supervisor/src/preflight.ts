@@ -1,27 +1,23 @@
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { createServer } from "node:net";
-import { randomBytes } from "node:crypto";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { findNode, loadConfiguration, parseConfiguration, refuseDangerous } from "@quorate/queries";
 import { type ClusterConfig, type NodeConfig, type NodeId, QuorateError, SERVICES } from "@quorate/contracts";
 import { decodeText, encodeText } from "@quorate/corosync-conf";
 import {
-  BusCredentialsSchema,
   healthPortOf,
-  type NodeFile,
   lockDirectory,
   type ProcessIdentity,
   pidFilePath,
   type RunningRevision,
   readHostKeys,
   readPidFile,
-  readRunFile,
   readRunningRevision,
-  writeRunFileSync,
   hostAddresses,
   checkClusterKeys,
 } from "@quorate/runtime";
-import { nodePrograms, type Program } from "./programs.ts";
+import { nodePrograms } from "./programs.ts";
+import { makeDirectory } from "./run-files.ts";
 import { findRunning } from "./supervised-process.ts";
 
 export interface NodeRunOptions {
@@ -41,7 +37,6 @@ export interface NodeRunOptions {
 
 export interface Preflight {
   config: ClusterConfig;
-  programs: Program[];
   /** The processes that a previous supervisor left running, by program name. */
   running: Map<string, ProcessIdentity>;
   /** Problems that were not fatal, for example because the node's processes are running already. */
@@ -61,9 +56,8 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
     );
   }
   refuseSecond(options.runDir);
-  await holdRunDirectory(options.runDir);
-  const programs = nodePrograms(options);
-  const running = findRunning(programs, options.runDir);
+  holdRunDirectory(options.runDir);
+  const running = findRunning(nodePrograms(options), options.runDir);
   const warnings: string[] = [];
   const attempt = async (check: () => void | Promise<void>, isHarmless = running.size > 0) => {
     try {
@@ -110,7 +104,7 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
     // A service works without its health port, so this must not keep a rebooted host from rejoining.
     await attempt(() => refuseTaken("127.0.0.1", port, `${service}'s health port`, "--health-base"), true);
   }
-  return { config, programs, running, warnings };
+  return { config, running, warnings };
 }
 
 function refuseSecond(runDir: string): void {
@@ -127,10 +121,12 @@ function refuseSecond(runDir: string): void {
  * Locks the run directory. The pid file is only informative; this lock still works if that file is deleted, and in a
  * container, where the other supervisor's processes are invisible.
  */
-async function holdRunDirectory(runDir: string): Promise<void> {
+function holdRunDirectory(runDir: string): void {
   makeDirectory(join(runDir, "pids"), 0o755);
+  // Other users can open the run directory itself, and so could lock it.
+  makeDirectory(join(runDir, "lock"), 0o700);
   try {
-    await lockDirectory(runDir);
+    lockDirectory(join(runDir, "lock"));
   } catch (error) {
     if (!(error instanceof QuorateError) || error.code !== "ALREADY_RUNNING") throw error;
     throw new QuorateError(
@@ -191,75 +187,4 @@ async function refuseTaken(host: string, port: number, what: string, option: str
     });
     server.listen({ host, port, exclusive: true }, () => server.close(() => resolve()));
   });
-}
-
-/** Holds only a copy of the reader's credentials, so that a container can mount them without the others. */
-const READER_DIRECTORY = "reader";
-
-/** A file in the run directory, and the content that it must have. */
-interface RunFile {
-  path: string;
-  content: object;
-  mode: number;
-}
-
-/** Returns the files from which services and tools find the bus. Existing passwords are reused. */
-export function runFiles(options: NodeRunOptions, config: ClusterConfig): RunFile[] {
-  const node: NodeFile = {
-    nodeId: options.nodeId,
-    clusterName: config.clusterName,
-    stateDir: options.stateDir,
-    runDir: options.runDir,
-    keysDir: options.keysDir,
-    configFile: options.config,
-    busPort: options.busPort,
-    healthBase: options.healthBase,
-  };
-  const url = `nats://127.0.0.1:${options.busPort}`;
-  const credentials = (["service", "reader"] as const).flatMap((user) => {
-    const path = join(options.runDir, user === "service" ? "bus.json" : "reader.json");
-    const password =
-      knownPassword(path) ?? servedPassword(options.runDir, user) ?? randomBytes(24).toString("base64url");
-    const paths = user === "service" ? [path] : [path, join(options.runDir, READER_DIRECTORY, "reader.json")];
-    return paths.map((each) => ({ path: each, content: { url, user, password }, mode: 0o600 }));
-  });
-  return [{ path: join(options.runDir, "node.json"), content: node, mode: 0o644 }, ...credentials];
-}
-
-/** Rewrites the files whose content differs, and leaves the others alone. Throws QuorateError DISK_FULL. */
-export function writeRunFiles(options: NodeRunOptions, files: readonly RunFile[]): void {
-  makeDirectory(join(options.stateDir, "log"), 0o750);
-  makeDirectory(join(options.runDir, READER_DIRECTORY), 0o755);
-  for (const { path, content, mode } of files) writeRunFileSync(path, content, mode);
-}
-
-function makeDirectory(path: string, mode: number): void {
-  try {
-    mkdirSync(path, { recursive: true, mode });
-  } catch (error) {
-    throw new QuorateError(
-      "DISK_FULL",
-      `Cannot make the directory ${path}: ${(error as Error).message}.`,
-      `Is its file system full, or mounted read-only? df -h ${dirname(path)}; findmnt -T ${dirname(path)}`,
-      { cause: error },
-    );
-  }
-}
-
-function knownPassword(path: string): string | undefined {
-  try {
-    return readRunFile(path, BusCredentialsSchema).password;
-  } catch {
-    return undefined;
-  }
-}
-
-/** Recovers a password from nats-server's configuration, because the processes that are still running know no other. */
-function servedPassword(runDir: string, user: string): string | undefined {
-  try {
-    const text = readFileSync(join(runDir, "nats-server.conf"), "utf8");
-    return new RegExp(`user: "${user}", password: "([A-Za-z0-9_-]{32})"`).exec(text)?.[1];
-  } catch {
-    return undefined;
-  }
 }

@@ -7,12 +7,15 @@ import {
   SERVICES,
   type ServiceName,
 } from "@quorate/contracts";
-import { installedVersion } from "@quorate/runtime";
+import { installedVersion, NO_NEW_PRIVILEGES, serverConfPath, type Users } from "@quorate/runtime";
 import { type NodeSettings, readNodeSettings } from "./node-flags.ts";
+import { asUser } from "./users.ts";
 
 /** One process of a node. A process without a pid file is recognised by its exact `args`. */
 export interface Program {
   name: string;
+  /** A command that lowers the privileges, and then becomes the program. */
+  prefix?: readonly string[];
   command: string;
   args: string[];
   environment: Record<string, string>;
@@ -94,12 +97,13 @@ function servicesRoot(from: string): string {
 }
 
 /** nats-server and the services, in the order in which they are started. */
-export function nodePrograms(paths: ProgramPaths): Program[] {
+export function nodePrograms(paths: ProgramPaths, users?: Users): Program[] {
   const { nodeId, stateDir, runDir } = paths;
   const nats: Program = {
     name: "nats-server",
+    prefix: users === undefined ? [] : asUser(users.bus),
     command: findTool("nats-server"),
-    args: ["-c", join(runDir, "nats-server.conf")],
+    args: ["-c", serverConfPath(runDir)],
     // By default Go lets 4 MB of garbage accumulate. With this GOGC it is 1 MB.
     environment: { GOMAXPROCS: "1", GOGC: "25", GOMEMLIMIT: "64MiB" },
     urgent: true,
@@ -108,7 +112,7 @@ export function nodePrograms(paths: ProgramPaths): Program[] {
     timerSlackUs: 5000,
     hasSuccessors: false,
     // The server reloads all other settings while it runs.
-    content: () => [listenLines(join(runDir, "nats-server.conf"))],
+    content: () => [listenLines(serverConfPath(runDir))],
   };
   const services = SERVICES.map((service): Program => {
     const entry = serviceEntry(service);
@@ -117,6 +121,8 @@ export function nodePrograms(paths: ProgramPaths): Program[] {
     const realTimePriority = REAL_TIME_PRIORITIES[service === "failover-actuator" ? "gates" : "leases"];
     return {
       name: service,
+      // Membership gives up root itself, once it has read its keys.
+      prefix: service === "membership" && users !== undefined ? NO_NEW_PRIVILEGES : [],
       command: process.execPath,
       args: [...flags, entry, "--node-id", String(nodeId), "--state-dir", stateDir, "--run-dir", runDir],
       environment: {

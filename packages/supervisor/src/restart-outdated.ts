@@ -44,6 +44,8 @@ export interface OutdatedOptions {
    */
   isRestart: boolean;
   recordReason(reason: Reason): void;
+  /** Called just before a process is replaced. */
+  prepare(process: string): Promise<void>;
 }
 
 /**
@@ -88,12 +90,15 @@ async function restartWhenDiskAllows(
 
 async function restartAndReport(
   outdated: readonly SupervisedProcess[],
-  { node, bus, clusterName, tokenMs, recordReason }: OutdatedOptions,
+  { node, bus, clusterName, tokenMs, recordReason, prepare }: OutdatedOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const deps = {
     problems: () => nodeProblems(bus, { ...node, clusterName }),
-    untilIdle: (process: string) => awaitMigrations(process, { bus, recordReason }, signal),
+    async untilIdle(process: string) {
+      await awaitMigrations(process, { bus, recordReason }, signal);
+      await prepare(process);
+    },
     settledMs: tokenMs,
     healthyLimitMs: HEALTHY_LIMIT_MS + 3 * tokenMs,
   };

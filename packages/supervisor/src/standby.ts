@@ -1,7 +1,5 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { decodeText, hostConfig } from "@quorate/corosync-conf";
+import type { ClusterConfig } from "@quorate/contracts";
 import type { Logger } from "@quorate/runtime";
 import type { SupervisedProcess } from "./supervised-process.ts";
 
@@ -18,18 +16,17 @@ const RENEWING: readonly string[] = ["failover-actuator", "quorum-evaluator", "m
  */
 export async function keepStandby(
   supervised: readonly SupervisedProcess[],
-  { stateDir, logger }: { stateDir: string; logger: Logger },
+  { runningConfig, logger }: { runningConfig: () => ClusterConfig; logger: Logger },
   signal: AbortSignal,
 ): Promise<void> {
   const renewing = RENEWING.flatMap((name) => supervised.filter(({ program }) => program.name === name));
-  const managesVms = vmManagementOf(join(stateDir, "config", "running.conf"));
   let waitMs = POLL_MS;
   while (await sleep(waitMs, true, { signal }).catch(() => false)) {
     waitMs = POLL_MS;
     // They load one after the other, so that the running processes keep their share of the CPU.
     for (const each of renewing) {
       try {
-        if (managesVms()) await each.loadStandby(signal);
+        if (runningConfig().machines !== undefined) await each.loadStandby(signal);
         else each.endStandby();
       } catch (error) {
         if (signal.aborted) return;
@@ -39,14 +36,4 @@ export async function keepStandby(
       }
     }
   }
-}
-
-/** The file is parsed only when it has changed, because this is polled on idle hosts. */
-function vmManagementOf(file: string): () => boolean {
-  let known = { text: "", isEnabled: false };
-  return () => {
-    const text = decodeText(readFileSync(file));
-    if (text !== known.text) known = { text, isEnabled: hostConfig(text, file).machines !== undefined };
-    return known.isEnabled;
-  };
 }

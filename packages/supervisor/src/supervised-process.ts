@@ -254,7 +254,8 @@ export class SupervisedProcess {
 
   /** Spawns the program, without making it the current process. A successor waits once it has loaded. */
   #launch(isSuccessor: boolean): ChildProcess {
-    const { command, args, environment } = this.program;
+    const { prefix = [], environment } = this.program;
+    const [command = "", ...args] = [...prefix, this.program.command, ...this.program.args];
     const log = openLog(this.logFile);
     this.#logFrom = fstatSync(log).size;
     const child = spawn(command, args, {

@@ -10,6 +10,7 @@ import {
   DecisionRecorder,
   EventPublisher,
   identifyProcess,
+  isOlderServerRunning,
   type Logger,
   createLogger,
   pidFilePath,
@@ -18,12 +19,17 @@ import {
 } from "@quorate/runtime";
 import { evacuate } from "./evacuate.ts";
 import { rotateLogs } from "./log-file.ts";
-import { type NodeRunOptions, preflight, runFiles, writeRunFiles } from "./preflight.ts";
+import { keepPortLimits } from "./port-limits.ts";
+import { type NodeRunOptions, preflight } from "./preflight.ts";
+import { findTool, nodePrograms } from "./programs.ts";
 import { protectRenewals, type RenewalProtection } from "./renewal-protection.ts";
 import { isReplacingProcesses, restartOutdated } from "./restart-outdated.ts";
+import { runFiles, writeRunFiles } from "./run-files.ts";
+import { runningConfigReader } from "./running-config.ts";
 import { keepStandby } from "./standby.ts";
 import { waitForStopRequest } from "./stop-request.ts";
 import { SupervisedProcess } from "./supervised-process.ts";
+import { chooseUsers } from "./users.ts";
 
 /** How late the exit of an adopted process may be noticed. The exit of a child process is reported at once. */
 const ADOPTED_POLL_MS = 50;
@@ -43,17 +49,22 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   // The signal handlers are installed first, so that a stop during start-up still stops the processes that were
   // started.
   const stopRequested = waitForStopRequest(logger);
-  const { config, programs, running, warnings } = await preflight(asked);
+  const { config, running, warnings } = await preflight(asked);
   const options = running.has("nats-server") ? { ...asked, busPort: servedPort(asked, warnings) } : asked;
   for (const warning of warnings) logger.warn(warning);
-  const files = runFiles(options, config);
-  writeRunFiles(options, files);
+  const chosen = chooseUsers(options, config, findTool("nats-server"));
+  const users = "users" in chosen ? chosen.users : undefined;
+  const files = runFiles(options, config, users);
+  const writeFiles = () => writeRunFiles(options, files, users);
+  writeFiles();
   const pidFile = pidFilePath(options.runDir, "supervisor");
   // A supervisor that exits cleanly removes its pid file.
   const wasKilled = existsSync(pidFile);
   const self = identifyProcess(process.pid);
   if (self !== null) writePidFile(pidFile, self);
   await applyNatsServerConf(options, config);
+  const runningConfig = runningConfigReader(options.stateDir);
+  const portLimits = keepPortLimits(() => ({ ...options, config: runningConfig(), users }), logger);
 
   const bus = new Bus({
     credentials: readBusCredentials(options.runDir),
@@ -67,7 +78,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   const events = new EventPublisher({ bus, service: "supervisor", runDir, logger, decisions });
   const ends = new Map<string, string>();
   let protection: RenewalProtection | null = null;
-  const supervised = programs.map(
+  const supervised = nodePrograms(options, users).map(
     (program) =>
       new SupervisedProcess(program, options, {
         started(name, identity, previous) {
@@ -89,6 +100,8 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
           events.publish("node", "process_adopted", { old: pid, new: pid, reason, facts: { process: name } });
         },
         renewed(name, { pid }, previous) {
+          // Membership's login depends on the version that has started the server.
+          if (name === "nats-server") repairRunFiles(writeFiles, logger);
           protection?.refresh();
           const message = `${name} (pid ${previous}) was replaced by a new process (pid ${pid}) without an interruption.`;
           const reason: Reason = { code: "process_renewed", message };
@@ -102,7 +115,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
           decisions.record({
             reason: { code: "process_exit", message, facts: { process: name, pid, how, restartInMs } },
           });
-          repairRunFiles(options, files, logger);
+          repairRunFiles(writeFiles, logger);
         },
       }),
   );
@@ -128,17 +141,26 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
     logger.info({ code: reason.code }, reason.message);
     decisions.record({ reason });
   };
+  if ("obstacle" in chosen) {
+    const message = `The processes that read from the network run as root: ${chosen.obstacle}.`;
+    recordReason({ code: "runs_as_root", message });
+  }
   protection = protectRenewals(supervised, runDir, recordReason);
   const adopted = supervised.filter((one) => running.has(one.program.name));
   const { clusterName, tokenMs } = config;
   const restartControl = new AbortController();
+  // An older config-distributor keeps only the file of its own version current.
+  const prepare = async (name: string) => {
+    if (name === "nats-server" && isOlderServerRunning(runDir))
+      await applyNatsServerConf(options, runningConfig());
+  };
   const restarting = restartOutdated(
-    { node: options, clusterName, tokenMs, bus, adopted, isRestart: !wasKilled, recordReason },
+    { node: options, clusterName, tokenMs, bus, adopted, isRestart: !wasKilled, recordReason, prepare },
     restartControl.signal,
   );
   // A standby is not loaded during the rolling restart, which loads successors of its own.
   const standbyControl = new AbortController();
-  void restarting.then(() => keepStandby(supervised, { ...options, logger }, standbyControl.signal));
+  void restarting.then(() => keepStandby(supervised, { runningConfig, logger }, standbyControl.signal));
 
   const closing = new AbortController();
   const control = new HostControl(options.config);
@@ -172,6 +194,8 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
     clearInterval(poll);
     await bus.close();
     protection.end();
+    // The next supervisor may be of a version that would never remove them.
+    await portLimits.end();
     return;
   }
   events.publish("node", "node_stopped", {
@@ -190,7 +214,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   closing.abort();
   protection.end();
   decisions.close();
-  await stopJournal(supervised);
+  await Promise.all([stopJournal(supervised), portLimits.end()]);
   clearInterval(poll);
   await bus.close();
   rmSync(pidFile, { force: true });
@@ -266,13 +290,9 @@ async function stopAll(supervised: SupervisedProcess[]): Promise<void> {
 }
 
 /** Restores the run files before a process is restarted, because their loss may be why it exited. */
-function repairRunFiles(
-  options: NodeRunOptions,
-  files: Parameters<typeof writeRunFiles>[1],
-  logger: Logger,
-): void {
+function repairRunFiles(writeFiles: () => void, logger: Logger): void {
   try {
-    writeRunFiles(options, files);
+    writeFiles();
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     logger.error({ code: error.code, hint: error.hint }, error.message);

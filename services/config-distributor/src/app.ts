@@ -31,6 +31,7 @@ import {
   serveRecording,
   serveHealth,
   writeConsoleEndpoints,
+  writeMembershipFiles,
 } from "@quorate/runtime";
 import { createRevisionTools } from "./revision-tools.ts";
 import { RevisionStore } from "./revision-store.ts";
@@ -44,6 +45,7 @@ import { Records } from "./records.ts";
 import { createConfigStoreDeps } from "./config-store-deps.ts";
 import { deleteUnneededKeys } from "./retired-keys.ts";
 import { SharedCertificate } from "./shared-certificate.ts";
+import { serveRootTasks } from "./root-tasks.ts";
 import { serveDecisions } from "./serve-decisions.ts";
 import { serveLogouts } from "./serve-logouts.ts";
 import { maintenanceIn, serveMaintenance } from "./serve-maintenance.ts";
@@ -173,6 +175,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
       writeConsoleEndpoints(context.runDir, loop.state.config);
       const changed = await applyNatsServerConf(context, loop.state.config, ringTo, peerKeys);
       if (changed) logger.info("the routes of the local nats-server changed and were loaded");
+      writeMembershipFiles(context.runDir);
       natsProblem = null;
     } catch (error) {
       noteNatsProblem(error);
@@ -220,6 +223,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   serveRecords(bus, records, recordsFile, () => loop.state.quorum?.leader ?? null);
   serveDecisions(bus, context.stateDir);
   serveLogouts(bus, context.stateDir);
+  serveRootTasks(bus, context, () => loop.state.config);
   bus.subscribeLocal("quorum", (message) => loop.quorum(message));
   bus.subscribeLocal("peers", (message) => {
     loop.peers(message);

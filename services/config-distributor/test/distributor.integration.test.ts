@@ -189,7 +189,7 @@ describe("a change", () => {
 
   it("of the node list rewrites and reloads the routes of the local nats-server", async () => {
     const base = await cluster.converged(1);
-    const conf = join(cluster.node(2).runDir, "nats-server.conf");
+    const conf = join(cluster.node(2).runDir, "bus/nats-server.conf");
     await until("routes", () => readFileSync(conf, "utf8").includes("172.31.223.48"));
     const wider = edited(ORIGINAL, (document) => setValue(document, ["quorum", "expected_votes"], "4"));
     const text = wider.replace(

@@ -100,6 +100,12 @@ export class TestNode {
     for (const name of ["bus.json", "reader.json"]) {
       writeFileSync(join(this.runDir, name), JSON.stringify(credentials));
     }
+    const { stateDir, runDir, keysDir, configFile } = this;
+    const node = { nodeId: this.id, clusterName: "VMmanager", busPort: clientPort, healthBase: 0 };
+    writeFileSync(
+      join(runDir, "node.json"),
+      JSON.stringify({ ...node, stateDir, runDir, keysDir, configFile }),
+    );
   }
 
   get isRunning(): boolean {

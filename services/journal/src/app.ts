@@ -14,6 +14,7 @@ import {
   freeSpaceBytes,
   serveHealth,
   type ServiceContext,
+  userDirectory,
 } from "@quorate/runtime";
 import type { FastifyInstance } from "fastify";
 import { AddressListener } from "./address-listener.ts";
@@ -74,7 +75,7 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
   };
   // The journal locks the log directory, because the quorum-evaluator locks the state directory itself.
   mkdirSync(join(stateDir, "log"), { recursive: true });
-  await lockDirectory(join(stateDir, "log"));
+  lockDirectory(join(stateDir, "log"));
   const store = firstOpen();
   const end = store === null ? null : previousEnd(store, { bootId, stateDir, nowMs: Date.now() });
   if (end !== null) record(end);
@@ -109,6 +110,9 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
   const socket = new JournalSocket(intake, logger, record);
   await socket.listen(join(runDir, JOURNAL_SOCKET));
   lifecycle.onStop("listener", () => socket.close());
+  const membershipSocket = new JournalSocket(intake, logger, record, "membership");
+  await membershipSocket.listen(join(userDirectory(runDir, "membership"), JOURNAL_SOCKET));
+  lifecycle.onStop("membership's listener", () => membershipSocket.close());
 
   const consoleLoader = new ConsoleLoader({ runDir, stateDir, authkeyFile: context.authkeyFile, record });
   const addressListener = new AddressListener(context, consoleLoader, logger);
@@ -152,7 +156,7 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
       const { given, written } = activeIntake.counters;
       report({ what: "given" }, given);
       report({ what: "written" }, written);
-      report({ what: "refused" }, socket.refused);
+      report({ what: "refused" }, socket.refused + membershipSocket.refused);
     },
   );
   metrics.gauge("quorate_journal_waiting", "Decisions that the disk has not taken yet", [], (gauge) =>

@@ -2,13 +2,15 @@ import { type IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { FastifyInstance } from "fastify";
 
+/** Other offers, such as h2c from `curl --http2`, stay ordinary requests and keep their connection. */
+export function isWebSocketUpgrade({ method, headers }: IncomingMessage): boolean {
+  return method === "GET" && headers.upgrade?.toLowerCase() === "websocket";
+}
+
 /** Routes a WebSocket's handshake like any request, so that it passes the same guards. Its handler may keep the socket. */
 export function routeWebSocketUpgrades(app: FastifyInstance): void {
   const sockets = new Set<Socket>();
-  // Other offers, such as h2c from `curl --http2`, stay ordinary requests and keep their connection.
-  const shouldUpgradeCallback = ({ method, headers }: IncomingMessage) =>
-    method === "GET" && headers.upgrade?.toLowerCase() === "websocket";
-  Object.assign(app.server, { shouldUpgradeCallback });
+  Object.assign(app.server, { shouldUpgradeCallback: isWebSocketUpgrade });
   app.server.on("upgrade", (request: IncomingMessage, _stream, head: Buffer) => {
     const { socket } = request;
     sockets.add(socket);

@@ -29,6 +29,7 @@ async function startHost(directory: string, nodeId: number, busPort: number) {
   writeRunFileSync(join(directory, "bus.json"), credentials(busPort), 0o600);
   const authkeyFile = join(directory, "authkey");
   writeFileSync(authkeyFile, "k".repeat(128));
+  writeFileSync(join(directory, "route-password"), "p".repeat(43));
   const setTokens = (roles: readonly string[]) =>
     writeFileSync(join(directory, "config/running.conf"), configuration(roles));
   setTokens(CONSOLE_ROLES);

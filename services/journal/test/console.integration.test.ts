@@ -129,6 +129,7 @@ describe("the console of a node whose other services are down", () => {
     store.close();
     const authkeyFile = join(directory, "authkey");
     writeFileSync(authkeyFile, "k".repeat(128));
+    writeFileSync(join(directory, "route-password"), "p".repeat(43));
     loader = new ConsoleLoader({
       runDir,
       stateDir,

@@ -71,6 +71,7 @@ export async function startScreenSite() {
   writeRunFileSync(join(directory, "bus.json"), credentials(busPort), 0o600);
   const authkeyFile = join(directory, "authkey");
   writeFileSync(authkeyFile, "k".repeat(128));
+  writeFileSync(join(directory, "route-password"), "p".repeat(43));
   mkdirSync(join(directory, "config"));
   /** A token's role is also its name and its secret. That of the vm-operator expires in an hour. */
   const setTokens = (...roles: string[]) => {
@@ -103,5 +104,5 @@ export async function startScreenSite() {
     await Promise.all([loader.close(), own.close(), vmHost.close()]);
     await nats.remove();
   };
-  return { directory, busPort, origin, server, own, vmHost, display, recorded, setTokens, remove };
+  return { directory, busPort, origin, server, loader, own, vmHost, display, recorded, setTokens, remove };
 }

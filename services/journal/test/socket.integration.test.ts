@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { JOURNAL_LINE_LIMIT_BYTES, JOURNAL_SOCKET } from "@quorate/contracts";
 import { JournalStore, readJournal } from "@quorate/journal-file";
 import { bootId, createLogger, DecisionRecorder, DECISION_BUFFER_SIZE } from "@quorate/runtime";
@@ -25,7 +26,7 @@ afterEach(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-async function openJournal(): Promise<{
+async function openJournal(only: "membership" | null = null): Promise<{
   journalSocket: JournalSocket;
   intake: Intake;
   close(): Promise<void>;
@@ -41,6 +42,7 @@ async function openJournal(): Promise<{
     intake,
     createLogger({ service: "test", node: 4, level: "silent" }),
     () => undefined,
+    only,
   );
   await journalSocket.listen(join(directory, JOURNAL_SOCKET));
   const close = async () => {
@@ -61,6 +63,23 @@ const record = (from: DecisionRecorder, message: string) =>
 const messages = () => readJournal(path, { limit: 100_000 }).map(({ message }) => message);
 
 describe("sending decisions to the journal", () => {
+  it("takes only membership's own decisions on its socket, and none of the audit trail", async () => {
+    const { journalSocket, close } = await openJournal("membership");
+    record(recorder("quorum-evaluator"), "Another service's.");
+    await until("the other service is refused", () => journalSocket.refused > 0);
+    ends.pop()?.();
+    const asking = connect(join(directory, JOURNAL_SOCKET)).end('{"kind":"ask"}\n');
+    expect(await text(asking)).toBe("");
+    const own = recorder();
+    record(own, "Its own.");
+    await until("the journal has it", () => messages().length > 0);
+    const { refused } = journalSocket;
+    own.record({ reason: { code: "COMMAND_GIVEN", message: "Root's." } });
+    await until("the audit record is refused", () => journalSocket.refused > refused);
+    await close();
+    expect(messages()).toEqual(["Its own."]);
+  });
+
   it("writes a decision, and merges a reason with its event", async () => {
     const { close } = await openJournal();
     const from = recorder();

@@ -16,21 +16,22 @@ import {
 } from "@quorate/corosync-conf";
 import type { MembershipNotice } from "@quorate/core-membership";
 import {
-  breakRoute,
   Bus,
-  certificateExpiry,
   EventPublisher,
+  isPublicDirectory,
   type Lifecycle,
-  makeHostKey,
+  loadFastify,
   Metrics,
   QUORATE_VERSION,
-  readHostKeys,
+  readBusCredentials,
+  readMembershipKeys,
   readRunningConf,
   type ServiceContext,
   serveRecording,
   StallWatch,
   serveHealth,
   usableHostKeys,
+  userDirectory,
 } from "@quorate/runtime";
 import { MembershipEvents } from "./events.ts";
 import { Heartbeats } from "./heartbeats.ts";
@@ -38,6 +39,7 @@ import { IncarnationFile } from "./incarnation-file.ts";
 import { LinkLoss } from "./link-loss.ts";
 import { exportMetrics } from "./metrics.ts";
 import { membershipProblems } from "./problems.ts";
+import { askRoot, giveUpRoot, isRootExpected, keysWithNewOne } from "./unprivileged.ts";
 import { readClusterKey } from "./wire/key-file.ts";
 import { KeyTable } from "./wire/key-table.ts";
 
@@ -45,7 +47,10 @@ const HOUSEKEEPING_MS = 1000;
 
 /** Starts the membership service, which connects the heartbeat loop to the bus. Heartbeats never wait for the bus. */
 export async function startMembershipService(context: ServiceContext, lifecycle: Lifecycle): Promise<void> {
-  const { nodeId, logger } = context;
+  const { nodeId, logger, runDir } = context;
+  const user = context.users?.membership;
+  // The health port's code is loaded later, when this process could no longer read it there.
+  if (user !== undefined && !isPublicDirectory(import.meta.dirname)) await loadFastify();
   const firstText = decodeText(readRunningConf(context, encodeText));
   const config = hostConfig(firstText, context.runningConfFile);
   if (!config.nodes.some((node) => node.id === nodeId)) {
@@ -65,6 +70,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
   const metrics = new Metrics("membership", nodeId);
   const bus = new Bus({
     credentials: context.credentials,
+    rereadCredentials: user && (() => readBusCredentials(userDirectory(runDir, "membership"))),
     clusterName: config.clusterName,
     nodeId,
     name: "membership",
@@ -75,7 +81,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
     new EventPublisher({
       bus,
       service: "membership",
-      runDir: context.runDir,
+      runDir,
       logger,
       decisions: context.decisions,
     }),
@@ -108,32 +114,20 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
         events.reachChanged(effect);
         break;
       case "break-route":
-        void breakRoutes(effect.node);
+        askRoot(bus, { kind: "break-route", node: effect.node });
         break;
       default:
         assertNever(effect);
     }
   };
 
-  const breakRoutes = async (node: number): Promise<void> => {
-    const addresses = current.config.nodes.find((candidate) => candidate.id === node)?.addresses ?? [];
-    for (const address of addresses) {
-      try {
-        const count = await breakRoute(address, current.config.routePort);
-        if (count > 0) logger.info({ node, address, count }, "dead bus routes were reset");
-      } catch (error) {
-        if (!(error instanceof QuorateError)) throw error;
-        logger.warn({ node, code: error.code, hint: error.hint }, error.message);
-      }
-    }
-  };
-
+  const incarnations = new IncarnationFile(context.stateDir, logger);
   const loop = new Heartbeats({
     config,
     self: nodeId,
     bootId: context.bootId,
     keys,
-    incarnations: new IncarnationFile(context.stateDir, logger),
+    incarnations,
     logger,
     perform,
     onReason: (reason) => {
@@ -142,6 +136,8 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
       context.decisions?.record({ reason });
     },
   });
+
+  if (user !== undefined) giveUpRoot(user, context, incarnations);
 
   /** Gives the core the excerpt for the witness, which is always made from the last accepted configuration. */
   const note = (ref: ConfigRef): void => {
@@ -178,24 +174,29 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
       agreeing: keys.agreeing,
       // The key file is not read, because heartbeats would wait for its disk.
       own: keys.own.map(({ name, sinceMs }) => ({ name, sinceMs })),
-      until: certificateExpiry(context.runDir),
+      until: readMembershipKeys(runDir)?.until ?? null,
     },
   }));
-  /** A key that was created earlier but is not in the node list is reused. */
-  bus.serve("membership", "renew-key", () => {
-    const newest = readHostKeys(keysDir, nodeId).at(-1);
+  bus.serve("membership", "renew-key", async () => {
     const isListed = (name: string) => current.config.nodes.some((node) => node.keys?.includes(name));
-    const key = newest === undefined || isListed(newest.name) ? makeHostKey(keysDir, nodeId) : newest;
-    keys.useOwn(readHostKeys(keysDir, nodeId));
-    return { key: key.name };
+    keys.useOwn(await keysWithNewOne(bus, runDir, isListed));
+    return { key: keys.own.at(-1)?.name ?? "" };
   });
 
   serveRecording(bus, "membership", () => [loop.recorder]);
   await loop.start();
 
+  let wasConnected = true;
   const housekeeping = setInterval(() => {
+    if (user !== undefined && !bus.connected && !wasConnected && isRootExpected(runDir))
+      throw new QuorateError(
+        "BUS_UNREACHABLE",
+        "The nats-server of another version may not know this process's login.",
+        "Nothing to do: the process is restarted.",
+      );
+    wasConnected = bus.connected;
     stalls.refreshBaseline();
-    if (keys.isLost) keys.useOwn(usableHostKeys(keysDir, nodeId));
+    if (keys.isLost) keys.useOwn(readMembershipKeys(runDir)?.own ?? keys.own);
     events.rejected(loop.refused, performance.now());
     events.timeoutMultiplier(loop.state.health.timeoutMultiplier);
   }, HOUSEKEEPING_MS);

@@ -1,8 +1,9 @@
 import { randomInt } from "node:crypto";
+import { openSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { INCARNATION_MAX, nextIncarnation } from "@quorate/core-membership";
-import { type Logger, loadStateFile, writeStateFileSync } from "@quorate/runtime";
+import { type Logger, loadStateFile, overwriteStateFileSync, writeStateFileSync } from "@quorate/runtime";
 import { z } from "zod";
 
 const IncarnationFileSchema = z.object({ incarnation: z.int().min(1).max(INCARNATION_MAX) });
@@ -19,6 +20,7 @@ export class IncarnationFile {
   readonly #path: string;
   readonly #logger: Logger;
   #unwritten: number | null = null;
+  #file: number | null = null;
 
   constructor(stateDir: string, logger: Logger) {
     this.#path = join(stateDir, "membership.state");
@@ -33,10 +35,20 @@ export class IncarnationFile {
     return Math.min(INCARNATION_MAX, incarnation + randomInt(1, SKIP_MAX));
   }
 
+  /** Lets later writes succeed after this process has given up root. */
+  keepOpen(): void {
+    try {
+      this.#file = openSync(this.#path, "r+");
+    } catch {
+      // The disk has refused the first write too, which is reported.
+    }
+  }
+
   /** Returns false when the write failed. `retry` repeats it. */
   write(incarnation: number): boolean {
     try {
-      writeStateFileSync(this.#path, { incarnation });
+      if (this.#file === null) writeStateFileSync(this.#path, { incarnation });
+      else overwriteStateFileSync(this.#file, this.#path, { incarnation });
       this.#unwritten = null;
       return true;
     } catch (error) {

@@ -21,7 +21,7 @@ export function membershipProblems(loop: ProblemSource, keys: Pick<KeyTable, "is
     problems.push({ code: "KEY_INVALID", message, facts: { remedy } });
   }
   if (!loop.durable) {
-    const remedy = "Free space in the state directory. It is tried again automatically.";
+    const remedy = "Free space in the state directory. If this problem stays: systemctl restart quorate";
     problems.push({
       code: "DISK_FULL",
       message:

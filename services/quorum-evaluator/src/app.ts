@@ -56,7 +56,7 @@ import { diskReason, memoryProblem, statusReply, diskProblem } from "./host-prob
 /** Wires the quorum core to the bus and to the disk. */
 export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lifecycle): Promise<void> {
   const { nodeId, logger, stateDir, bootId, decisions } = context;
-  await lockDirectory(stateDir);
+  lockDirectory(stateDir);
   const text = decodeText(readRunningConf(context, encodeText));
   const running = { config: hostConfig(text, context.runningConfFile), text };
   const { durable: onDisk, lost } = loadDurableState(stateDir, running, nodeId);

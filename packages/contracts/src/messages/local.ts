@@ -106,6 +106,15 @@ export const BridgesMessageSchema = z.object({
 /** From the failover-actuator to membership: ignore all further rings, until a peer is heard on ring 0. */
 export const WithdrawMessageSchema = z.object({ stampUs: MicrosecondsSchema });
 
+/** From membership, which has given up root, to the config-distributor. A lost message costs only time. */
+export const RootTaskSchema = z.discriminatedUnion("kind", [
+  /** A failed peer is back, so its routes are dead. */
+  z.object({ kind: z.literal("break-route"), node: NodeIdSchema }),
+  /** The host needs a key that is not in the node list yet. */
+  z.object({ kind: z.literal("renew-key") }),
+]);
+export type RootTask = z.infer<typeof RootTaskSchema>;
+
 /** The connectivity between the hosts on one network, which carries a cluster address or VMs. */
 export const NetworkSchema = z.object({
   /** The interface to this network, as the configuration names it. */

@@ -134,3 +134,27 @@ export function eventSubject(
 ): string {
   return `${nodePrefix(clusterName, node)}.${domain}.${event}`;
 }
+
+/** The subject on which membership asks the config-distributor for what needs root. */
+export function rootTaskSubject(clusterName: string, node: NodeId): string {
+  return `quorate.local.${subjectToken(clusterName)}.${node}.root-task`;
+}
+
+/** All that membership's login may do on the bus, besides answering the requests that it receives. */
+export function membershipSubjects(
+  clusterName: string,
+  node: NodeId,
+): { publishes: string[]; subscribes: string[] } {
+  const local = (...topics: LocalTopic[]) => topics.map((topic) => localSubject(clusterName, node, topic));
+  return {
+    publishes: [
+      ...local("heard", "heard-short", "peers"),
+      eventSubject(clusterName, node, "membership", "*"),
+      rootTaskSubject(clusterName, node),
+    ],
+    subscribes: [
+      ...local("ballot", "bridges", "config", "withdraw"),
+      requestSubject(clusterName, node, "membership", "*"),
+    ],
+  };
+}

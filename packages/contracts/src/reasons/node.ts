@@ -77,6 +77,11 @@ export const SUPERVISOR_DECISIONS = {
     rule: "A process that exits is restarted at once, and with increasing delays if it keeps exiting.",
     otherwise: "If the process had not exited, it would not have been restarted.",
   },
+  runs_as_root: {
+    weight: "important",
+    rule: "The processes that read from the network run without root. A node on which they cannot starts all the same.",
+    otherwise: "Without the named obstacle, each would have its own user from the next restart on.",
+  },
   real_time_limit: {
     weight: "notable",
     rule: "A process that renews leases runs before any guest, but only while it uses at most half a core, and an eighth of the host.",

@@ -1,5 +1,6 @@
 import { beforeAll, beforeEach, describe } from "vitest";
 import { DEFAULT_TOPOLOGY } from "../../src/index.ts";
+import { describeFlood } from "./shared-lab/flood.ts";
 import { describeLostQuorum } from "./shared-lab/lost-quorum.ts";
 import { describeRepairs } from "./shared-lab/repairs.ts";
 import { describeWhy } from "./shared-lab/why.ts";
@@ -27,6 +28,10 @@ describe("three hosts", { timeout: TEST_LIMIT_MS }, () => {
 
   describe("the product repairs outside changes", () => {
     describeRepairs(() => product);
+  });
+
+  describe("a master under a flood", () => {
+    describeFlood(() => product);
   });
 
   describe("why, on real hosts", () => {

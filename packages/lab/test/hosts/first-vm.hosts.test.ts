@@ -11,6 +11,7 @@ import { type GuestObservation, guestOf, GuestWatch } from "../../src/index.ts";
 import { poll } from "../../src/processes.ts";
 import { bridgeOf, ipBatch } from "../../src/switch.ts";
 import { expectNoHarm } from "./no-harm.ts";
+import { checkExposedProcesses, checkFileAccess } from "./privileges.ts";
 import { firstCluster, startHosts, untilConverged } from "./stock-cluster.ts";
 import { copyGuestImage } from "./stock-vm.ts";
 
@@ -118,8 +119,13 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
     expect((await hostOfVm()).id).toBe(host.id);
   });
 
-  it("is migrated while it is busy", async () => {
-    await hosts.host(8).run("quorate vm move web1 node-4");
+  it("is migrated while it is busy, and no process that reads from the network is root's but the announcer", async () => {
+    const host = hosts.host(4);
+    await host.run("(quorate config show; printf 'console {\\nport: 7443\\n}\\n') > ~/cluster.conf");
+    await host.run("quorate config apply ~/cluster.conf && quorate master move node-4");
+    await host.run("curl -sk --retry 20 --retry-delay 1 --retry-all-errors https://172.31.223.100:7443/");
+    await checkExposedProcesses(host, () => hosts.host(8).run("quorate vm move web1 node-4"));
+    await checkFileAccess(host);
     expect((await hostOfVm()).id).toBe(4);
     expect(await boots()).toBe(1);
   });

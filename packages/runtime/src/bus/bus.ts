@@ -33,6 +33,8 @@ export type { BusSubscription };
 
 export interface BusOptions {
   credentials: BusCredentials;
+  /** Returns the current credentials of a process whose login may change while it runs. */
+  rereadCredentials?: (() => BusCredentials) | undefined;
   clusterName: string;
   nodeId: NodeId;
   /** The name under which this process appears in the server's monitoring. */
@@ -67,7 +69,7 @@ export class Bus {
     this.clusterName = options.clusterName;
     this.nodeId = options.nodeId;
     this.#connection = new BusConnection({
-      credentials: options.credentials,
+      credentials: options.rereadCredentials ?? (() => options.credentials),
       name: options.name,
       logger: options.logger,
       counters: this.#counters,

@@ -3,9 +3,11 @@ import { connect, type NatsConnection } from "nats";
 import type { Logger } from "../telemetry/logger.ts";
 import type { BusCounters } from "./counters.ts";
 import type { BusCredentials } from "./credentials.ts";
+import { checkServer } from "./server-check.ts";
 
 export interface ConnectionOptions {
-  credentials: BusCredentials;
+  /** Called for each attempt to connect. It may throw. */
+  credentials(): BusCredentials;
   /** The name under which this process appears in the server's monitoring. */
   name: string;
   logger: Pick<Logger, "info" | "warn">;
@@ -116,13 +118,16 @@ export class BusConnection {
     return undefined;
   }
 
-  #connect(): Promise<NatsConnection> {
-    const { credentials, name } = this.#options;
+  async #connect(): Promise<NatsConnection> {
+    const credentials = this.#options.credentials();
+    const confirmServer = await checkServer(credentials);
     return connect({
       servers: credentials.url,
-      user: credentials.user,
-      pass: credentials.password,
-      name,
+      authenticator: () => {
+        confirmServer();
+        return { user: credentials.user, pass: credentials.password };
+      },
+      name: this.#options.name,
       reconnect: false,
       ignoreClusterUpdates: true,
       noRandomize: true,

@@ -1,9 +1,16 @@
+import { createHmac } from "node:crypto";
 import { join } from "node:path";
 import { z } from "zod";
 import { readRunFile } from "../storage/run-file.ts";
 
 /** The content of `<run-dir>/bus.json` and `<run-dir>/reader.json` (mode 0600): how to reach the local nats-server. */
-export const BusCredentialsSchema = z.object({ url: z.string(), user: z.string(), password: z.string() });
+export const BusCredentialsSchema = z.object({
+  url: z.string(),
+  user: z.string(),
+  password: z.string(),
+  /** The password is sent only to a server that one of these users runs. */
+  serverUsers: z.array(z.int()).optional(),
+});
 export type BusCredentials = z.infer<typeof BusCredentialsSchema>;
 
 /**
@@ -11,4 +18,10 @@ export type BusCredentials = z.infer<typeof BusCredentialsSchema>;
  */
 export function readBusCredentials(runDir: string, file = "bus.json"): BusCredentials {
   return readRunFile(join(runDir, file), BusCredentialsSchema);
+}
+
+/** It is derived, so that it lasts exactly as long as the services' password. */
+export function membershipLogin(servicePassword: string): { user: string; password: string } {
+  const user = "membership";
+  return { user, password: createHmac("sha256", servicePassword).update(user).digest("hex") };
 }

@@ -26,7 +26,7 @@ export function followGrants(
     if (grant !== null) handlers.onGrant(grant);
   });
   new BusConnection({
-    credentials,
+    credentials: () => credentials,
     name: handlers.name,
     logger: { info: ignore, warn: ignore },
     counters,

@@ -4,6 +4,7 @@ import {
   BUS_CLIENT_PORT,
   type ClusterConfig,
   internalSubjects,
+  membershipSubjects,
   type NodeId,
   QuorateError,
   subjectToken,
@@ -12,7 +13,8 @@ import { writeFileDurably } from "../storage/durable-file.ts";
 import { KEY_FILES } from "../pki/key-files.ts";
 import { type MessageIdentity, messageIdentity } from "../pki/bus-identity.ts";
 import { pidFilePath, readPidFile } from "../process/pid-file.ts";
-import { readBusCredentials } from "./credentials.ts";
+import { membershipLogin, readBusCredentials } from "./credentials.ts";
+import { runningServerConfPath, serverConfPath } from "./server-files.ts";
 
 interface UserPassword {
   user: string;
@@ -20,7 +22,7 @@ interface UserPassword {
 }
 
 export interface NatsServerCredentials {
-  /** The account of Quorate's own services, which has all permissions. */
+  /** The login of the processes that are root, which has all permissions. */
   service: UserPassword;
   /** The account for integrations. It may subscribe to events only, and may not publish. */
   reader: UserPassword;
@@ -79,6 +81,10 @@ export function renderNatsServerConf(
     config.clusterName,
     config.nodes.map(({ id }) => id),
   );
+  const membership = {
+    ...membershipLogin(credentials.service.password),
+    ...membershipSubjects(config.clusterName, nodeId),
+  };
   return `# Written by quorate; changes are overwritten.
 server_name: ${quoted(`${subjectToken(config.clusterName)}-${nodeId}`)}
 listen: "127.0.0.1:${clientPort}"
@@ -92,6 +98,14 @@ authorization {
   users = [
     {
       user: ${quoted(credentials.service.user)}, password: ${quoted(credentials.service.password)}
+    }
+    {
+      user: ${quoted(membership.user)}, password: ${quoted(membership.password)}
+      permissions {
+        publish: [${membership.publishes.map(quoted).join(", ")}]
+        subscribe: [${membership.subscribes.map(quoted).join(", ")}]
+        allow_responses: true
+      }
     }
     {
       user: ${quoted(credentials.reader.user)}, password: ${quoted(credentials.reader.password)}
@@ -158,7 +172,7 @@ export function readRoutePassword(keysDir: string): string {
 const ROUTES_LISTEN = /^ {2}listen: .*$/m;
 
 /**
- * Writes `<run-dir>/nats-server.conf` and makes the running server reload it. It is idempotent, and returns true if the
+ * Writes the nats-server's configuration and makes the running server reload it. It is idempotent, and returns true if the
  * file changed. A caller that passes `ringTo` is updating a running server. Such a server rejects the whole reload if
  * its listen address changes, so that line is left as it is until the next start.
  */
@@ -170,13 +184,8 @@ export async function applyNatsServerConf(
 ): Promise<boolean> {
   const routePassword = readRoutePassword(where.keysDir);
   const service = readBusCredentials(where.runDir);
-  const path = join(where.runDir, "nats-server.conf");
-  let current: string | undefined;
-  try {
-    current = readFileSync(path, "utf8");
-  } catch {
-    current = undefined;
-  }
+  const [path, runningPath] = [serverConfPath(where.runDir), runningServerConfPath(where.runDir)];
+  const current = readIfPresent(runningPath);
   let text = renderNatsServerConf(
     config,
     where.nodeId,
@@ -189,12 +198,22 @@ export async function applyNatsServerConf(
     Number(new URL(service.url).port),
     ringTo ?? ((node) => ringDialled(config, node, current)),
   );
+  // An older server keeps its listen address, but its successor gets the right one.
+  if (path !== runningPath) await writeFileDurably(path, text, { mode: 0o644 });
   const listens = current === undefined ? undefined : ROUTES_LISTEN.exec(current)?.[0];
   if (ringTo !== undefined && listens !== undefined) text = text.replace(ROUTES_LISTEN, () => listens);
   if (current === text) return false;
-  await writeFileDurably(path, text, { mode: 0o600 });
+  await writeFileDurably(runningPath, text, { mode: path === runningPath ? 0o644 : 0o600 });
   reloadNatsServer(where.runDir);
   return true;
+}
+
+function readIfPresent(path: string): string | undefined {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return undefined;
+  }
 }
 
 /**

@@ -4,7 +4,8 @@ import { loadFastify } from "../telemetry/http-server.ts";
 import { ReportQueue } from "../telemetry/report-queue.ts";
 import { saveCrashRecording } from "../recording/crash-recording.ts";
 import { LOCAL_SCHEMAS } from "../bus/local-topics.ts";
-import { loadServiceContext, readNodeFile, type ServiceContext } from "./service-context.ts";
+import { readNodeFile } from "./node-file.ts";
+import { loadServiceContext, type ServiceContext } from "./service-context.ts";
 import { waitForTakeover } from "./successor.ts";
 
 /** Lets a service register its shutdown hooks, which run in reverse order of registration. */

@@ -1,27 +1,13 @@
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { type NodeId, NodeIdSchema, QuorateError, type ServiceName } from "@quorate/contracts";
-import { z } from "zod";
 import { bootId } from "./clock.ts";
 import { DecisionRecorder } from "../telemetry/decision-recorder.ts";
 import { createLogger, LOG_LEVELS, type Logger } from "../telemetry/logger.ts";
-import { readRunFile } from "../storage/run-file.ts";
+import { readNodeFile, userDirectory } from "./node-file.ts";
+import type { Users } from "./users.ts";
 import { readRunningRevision } from "../storage/running-revision.ts";
 import { type BusCredentials, readBusCredentials } from "../bus/credentials.ts";
-
-/** The content of `<run-dir>/node.json`, in which `quorate node run` records how this node was started. */
-export const NodeFileSchema = z.object({
-  nodeId: NodeIdSchema,
-  clusterName: z.string(),
-  stateDir: z.string(),
-  runDir: z.string(),
-  keysDir: z.string(),
-  /** The operator's file. The running configuration is `<state-dir>/config/running.conf`. */
-  configFile: z.string(),
-  busPort: z.int(),
-  healthBase: z.int(),
-});
-export type NodeFile = z.infer<typeof NodeFileSchema>;
 
 /** The paths, settings and shared objects that a service receives at its start. */
 export interface ServiceContext {
@@ -39,6 +25,8 @@ export interface ServiceContext {
   /** The base from which every service's health port is derived. With 0, any free ports are used. */
   healthBase: number;
   credentials: BusCredentials;
+  /** The users of the processes that give up root. Without them, those stay root. */
+  users?: Users | undefined;
   logger: Logger;
   /** Sends decisions to the node's journal. Without it they are not recorded. */
   decisions?: DecisionRecorder;
@@ -53,13 +41,6 @@ export const DEFAULT_HEALTH_BASE = 7400;
 /** The list of the receivers of notifications lies beside the cluster's configuration file. */
 export function notifyFilePath(configFile: string): string {
   return join(dirname(configFile), "notify.conf");
-}
-
-/**
- * Throws what `readRunFile` throws, such as QuorateError BUS_UNREACHABLE if the node was never started on this host.
- */
-export function readNodeFile(runDir: string): NodeFile {
-  return readRunFile(join(runDir, "node.json"), NodeFileSchema);
 }
 
 /**
@@ -108,6 +89,9 @@ export function loadServiceContext(
   const runDir = values["run-dir"];
   const node = readNodeFile(runDir);
   const level = LOG_LEVELS.find((name) => name === env["QUORATE_LOG_LEVEL"]) ?? "info";
+  // Membership gives up root, so it has a login and a socket of the journal to itself.
+  const isUnprivileged = service === "membership" && node.users !== undefined;
+  const ownDir = isUnprivileged ? userDirectory(runDir, "membership") : runDir;
   return {
     service,
     nodeId: nodeId.data,
@@ -119,8 +103,9 @@ export function loadServiceContext(
     runningConfFile: join(stateDir, "config", "running.conf"),
     authkeyFile: join(node.keysDir, "authkey"),
     healthBase: node.healthBase,
-    credentials: readBusCredentials(runDir),
+    credentials: readBusCredentials(ownDir),
+    users: node.users,
     logger: createLogger({ service, node: nodeId.data, level }),
-    decisions: new DecisionRecorder({ service, node: nodeId.data, runDir }),
+    decisions: new DecisionRecorder({ service, node: nodeId.data, runDir: ownDir }),
   };
 }

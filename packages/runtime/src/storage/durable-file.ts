@@ -1,6 +1,7 @@
 import {
   closeSync,
   existsSync,
+  fchmodSync,
   fsyncSync,
   openSync,
   readdirSync,
@@ -93,6 +94,7 @@ export function writeFileDurablySync(
   try {
     const file = openSync(temporary, "wx", options.mode ?? 0o600);
     try {
+      fchmodSync(file, options.mode ?? 0o600);
       for (let written = 0; written < bytes.length; ) written += writeSync(file, bytes, written);
       fsyncSync(file);
     } finally {

@@ -1,9 +1,17 @@
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync, renameSync, statSync } from "node:fs";
+import {
+  fdatasyncSync,
+  ftruncateSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  writeSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import type { z } from "zod";
-import { sweepTemporaries, writeFileDurably, writeFileDurablySync } from "./durable-file.ts";
+import { sweepTemporaries, writeFailure, writeFileDurably, writeFileDurablySync } from "./durable-file.ts";
 import { isInSlots, readSlots } from "./state-slots.ts";
 
 /**
@@ -211,4 +219,19 @@ export async function writeStateFile(path: string, state: unknown): Promise<void
  */
 export function writeStateFileSync(path: string, state: unknown): void {
   writeFileDurablySync(path, encode(state), { mode: 0o600 });
+}
+
+/**
+ * Like `writeStateFileSync`, for a process that has the file open but may not write its directory. A crash can tear the
+ * file, so this suits only state whose loss is harmless.
+ */
+export function overwriteStateFileSync(file: number, path: string, state: unknown): void {
+  const bytes = Buffer.from(encode(state));
+  try {
+    for (let done = 0; done < bytes.length; ) done += writeSync(file, bytes, done, bytes.length - done, done);
+    ftruncateSync(file, bytes.length);
+    fdatasyncSync(file);
+  } catch (error) {
+    throw writeFailure(path, error);
+  }
 }

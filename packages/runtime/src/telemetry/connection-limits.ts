@@ -5,6 +5,14 @@ import type { Server, Socket } from "node:net";
 /** A handler emits this on a request's socket once it knows the caller. */
 export const AUTHENTICATED_EVENT = "quorate-authenticated";
 
+/** How long a client may take to send, in milliseconds. An answer, such as a stream, may take any time. */
+export const CLIENT_TIMEOUTS = {
+  handshakeTimeout: 10_000,
+  headersTimeout: 10_000,
+  requestTimeout: 30_000,
+  connectionsCheckingInterval: 1000,
+};
+
 const CONNECTION_LIMIT = 512;
 const STRANGER_LIMIT = 128;
 

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import type { FastifyInstance } from "fastify";
+import { CLIENT_TIMEOUTS } from "./connection-limits.ts";
 import type { importFastify } from "./fastify-main.ts";
 
 type Fastify = Awaited<ReturnType<typeof importFastify>>;
@@ -17,9 +18,6 @@ const NODE_MODULES = ["node:http", "node:https", "node:http2", "node:cluster"];
 /** This is about as long as a step, so that loading takes at most half of the process's time. */
 const PAUSE_MS = 20;
 
-/** How long a client may take to send. An answer, such as a stream, may take any time. */
-const HEADERS_MS = 10_000;
-const REQUEST_MS = 30_000;
 /** fastify reads the body even of a request that has no route. The console has limits of its own. */
 const BODY_BYTES_LIMIT = 1024;
 
@@ -50,20 +48,14 @@ function noCompiler(): never {
   throw new Error("The routes of this server cannot have JSON schemas.");
 }
 
-/** Creates a fastify server, which uses HTTPS if a key pair is given. */
-export async function httpServer(
-  pair: { key: Buffer; cert: Buffer } | null = null,
-): Promise<FastifyInstance> {
+export async function httpServer(): Promise<FastifyInstance> {
   const { fastify } = await loadFastify();
-  const timeouts = { headersTimeout: HEADERS_MS, connectionsCheckingInterval: 1000 };
   return fastify({
     logger: false,
     forceCloseConnections: true,
     bodyLimit: BODY_BYTES_LIMIT,
-    requestTimeout: REQUEST_MS,
-    https: pair === null ? null : { ...pair, ...timeouts, handshakeTimeout: HEADERS_MS },
-    // fastify uses this if `https` is null, but its types allow only one of the two.
-    ...{ http: timeouts },
+    requestTimeout: CLIENT_TIMEOUTS.requestTimeout,
+    http: CLIENT_TIMEOUTS,
     schemaController: { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } },
   });
 }

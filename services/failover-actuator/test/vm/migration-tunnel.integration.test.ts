@@ -35,9 +35,12 @@ describe("the tunnel to another host's libvirt", () => {
     const config = configFor([2, 4]);
     const [two, four] = [await site.host(2, config), await site.host(4, config)];
     two.components.tunnels.close();
-    const there = new MigrationTunnels(two.bus, directory, (vm, from) => vm === "vm1" && from === 4, [
-      join(directory, "there"),
-    ]);
+    const there = new MigrationTunnels(
+      two.bus,
+      { runDir: directory },
+      (vm, from) => vm === "vm1" && from === 4,
+      [join(directory, "there")],
+    );
     await two.bus.barrier();
     await expect(four.components.tunnels.open("vm2", 2)).rejects.toMatchObject({
       code: "MACHINE_BUSY",
@@ -73,7 +76,9 @@ describe("the tunnel to another host's libvirt", () => {
       handler.unsubscribe();
       const socket = connect(tunnel?.path ?? "").resume();
       socket.write("open");
-      const there = what.includes("forgotten") ? new MigrationTunnels(two.bus, directory, () => true) : null;
+      const there = what.includes("forgotten")
+        ? new MigrationTunnels(two.bus, { runDir: directory }, () => true)
+        : null;
       if (there === null) four.components.tunnels.cancel("vm1");
       await once(socket, "close");
       await tunnel?.close();

@@ -1,11 +1,15 @@
-import { chmodSync, rmSync } from "node:fs";
+import { chmodSync, mkdirSync, rmSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
+import { dirname } from "node:path";
 import {
   assertNever,
   type Decision,
   type FromJournal,
+  isAuditCode,
   JOURNAL_LINE_LIMIT_BYTES,
   type Reason,
+  type ServiceName,
+  type ToJournal,
   ToJournalSchema,
 } from "@quorate/contracts";
 import type { Logger } from "@quorate/runtime";
@@ -21,9 +25,17 @@ export class JournalSocket {
   readonly #logger: Logger;
   readonly #record: (reason: Reason) => void;
   readonly #sockets = new Set<Socket>();
+  readonly #only: ServiceName | null;
   #refused = 0;
 
-  constructor(intake: Intake, logger: Logger, record: (reason: Reason) => void) {
+  /** A socket for `only` one service lies in that user's directory. It can neither read nor speak for another service. */
+  constructor(
+    intake: Intake,
+    logger: Logger,
+    record: (reason: Reason) => void,
+    only: ServiceName | null = null,
+  ) {
+    this.#only = only;
     this.#record = record;
     this.#intake = intake;
     this.#logger = logger;
@@ -41,12 +53,13 @@ export class JournalSocket {
    * journal runs.
    */
   async listen(path: string): Promise<void> {
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     rmSync(path, { force: true });
     await new Promise<void>((resolve, reject) => {
       this.#server.once("error", reject);
       this.#server.listen(path, resolve);
     });
-    chmodSync(path, 0o600);
+    chmodSync(path, this.#only === null ? 0o600 : 0o666);
   }
 
   close(): void {
@@ -85,6 +98,10 @@ export class JournalSocket {
       return false;
     }
     const { data } = parsed;
+    if (this.#only !== null && !isFrom(this.#only, data)) {
+      this.#refuse(socket, `not a decision of ${this.#only}`);
+      return false;
+    }
     switch (data.kind) {
       case "hello":
         send(socket, { kind: "after", seq: this.#intake.handleHello(data.run, data.service, data.oldest) });
@@ -110,6 +127,13 @@ export class JournalSocket {
     this.#logger.warn({ problem }, "what came in has not the agreed form; the connection is ended");
     socket.destroy();
   }
+}
+
+function isFrom(service: ServiceName, line: ToJournal): boolean {
+  if (line.kind !== "hello" && line.kind !== "decision") return false;
+  const sender = line.kind === "hello" ? line : line.decision;
+  if ("code" in sender && isAuditCode(sender.code)) return false;
+  return sender.service === service && sender.run.split("/")[1] === service;
 }
 
 function unwritten(decision: Decision): FromJournal {

@@ -134,7 +134,9 @@ function openFailure(binding: Binding, error: unknown): QuorateError {
   return new QuorateError(
     "ADDRESS_MISSING",
     `Cannot listen on ${where}: ${message}.`,
-    "See `ip -br addr` and `ip link`; it is retried every second.",
+    code === "EACCES"
+      ? "Only root may use this port. Choose one above 1023, or let the service run as root: systemctl restart quorate"
+      : "See `ip -br addr` and `ip link`; it is retried every second.",
     { cause: error },
   );
 }

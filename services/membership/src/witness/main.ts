@@ -71,7 +71,7 @@ function hasState(directory: string, reported: Set<string>): boolean {
 /** Serves all clusters on one socket. */
 async function run(): Promise<void> {
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
-  await lockDirectory(stateDir);
+  lockDirectory(stateDir);
   const socket = values.address === undefined ? await bindAll() : await bind(values.address);
   /**
    * The witnesses by the hash of the cluster's name. Two clusters may share a name, and their keys then distinguish

@@ -1,6 +1,12 @@
 import { consoleAddresses, createLogin, type NodeDirs, runningConfiguration } from "@quorate/queries";
 import { HEALTH_PORTS, QuorateError } from "@quorate/contracts";
-import { DEFAULT_HEALTH_BASE, DEFAULT_RUN_DIR, readNodeFile, person } from "@quorate/runtime";
+import {
+  DEFAULT_HEALTH_BASE,
+  DEFAULT_RUN_DIR,
+  loopbackListener,
+  readNodeFile,
+  person,
+} from "@quorate/runtime";
 import { askHealthPort } from "../../health-port.ts";
 import type { CommandResult } from "../../output.ts";
 
@@ -27,6 +33,11 @@ export async function showConsole({ runDir = DEFAULT_RUN_DIR, stateDir }: NodeDi
       "`quorate status` says whether the node runs, and `quorate log journal` shows the service's log.";
     const message = `The console (service journal) does not answer on port ${port}.`;
     throw new QuorateError("REQUEST_TIMEOUT", message, hint, { cause: error });
+  }
+  // Anyone who serves the link's page could use its login.
+  if (![0, process.geteuid?.()].includes(loopbackListener(port)?.uid ?? -1)) {
+    const message = `Another user's program listens on port ${port} instead of the console, so no login was made.`;
+    throw new QuorateError("PORT_TAKEN", message, `Find it, and stop it: ss -ltnp 'sport = :${port}'`);
   }
   const tunnel = `ssh -L ${port}:127.0.0.1:${port} root@HOST`;
   const config = runningConfiguration(stateDir ?? readNodeFile(runDir).stateDir);

@@ -48,7 +48,7 @@ export async function initNode(options: InitOptions): Promise<string[]> {
     );
   }
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
-  const held = await lockDirectory(stateDir);
+  const held = lockDirectory(stateDir);
   try {
     const known = Math.max(
       knownTerm(() => readStateFile(evaluatorFile, EvaluatorStateSchema)),

@@ -8,6 +8,7 @@ import { readFileSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
+import { dropPrivileges } from "@quorate/runtime/drop-privileges";
 import type { RelayOrder } from "./relay.ts";
 
 const TLS = {
@@ -111,5 +112,6 @@ createInterface({ input: process.stdin })
   .once("close", () => process.exit(0))
   .once("line", (line) => {
     const order = JSON.parse(line) as RelayOrder;
+    if (order.account !== undefined) dropPrivileges(order.account);
     (order.role === "source" ? send : receive)(order).then((port) => process.stdout.write(`${port}\n`), fail);
   });

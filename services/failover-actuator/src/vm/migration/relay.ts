@@ -5,6 +5,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { MIGRATION_PORTS, type MigrationRelay, QuorateError } from "@quorate/contracts";
 import { dropPriority, libvirtAccount, toolEnvironment, VM_USER_FIRST, VM_USER_LAST } from "@quorate/host";
+import { type Account, NO_NEW_PRIVILEGES } from "@quorate/runtime";
 
 type Range = { readonly first: number; readonly last: number };
 
@@ -13,6 +14,8 @@ export interface RelayOrder extends MigrationRelay {
   readonly ports: Range;
   /** The users that may be at the other end on loopback. */
   readonly users: readonly Range[];
+  /** The user that the relay becomes before it opens a socket. */
+  readonly account: Account | undefined;
 }
 
 export interface Relay {
@@ -31,20 +34,21 @@ export function newMigrationRelay(address: string): MigrationRelay {
   return { key: randomBytes(32).toString("hex"), address, loopback };
 }
 
-export function startTargetRelay(relay: MigrationRelay): Promise<Relay> {
+export function startTargetRelay(relay: MigrationRelay, account?: Account): Promise<Relay> {
   const users = [ownUser(), only(libvirtAccount().user), { first: VM_USER_FIRST, last: VM_USER_LAST }];
-  return start({ ...relay, role: "target", ports: MIGRATION_PORTS, users });
+  return start({ ...relay, role: "target", ports: MIGRATION_PORTS, users, account });
 }
 
 /** libvirt's daemon opens the connection, and hands it to QEMU. */
-export function startSourceRelay(relay: MigrationRelay, port: number): Promise<Relay> {
-  return start({ ...relay, role: "source", ports: only(port), users: [ownUser()] });
+export function startSourceRelay(relay: MigrationRelay, port: number, account?: Account): Promise<Relay> {
+  return start({ ...relay, role: "source", ports: only(port), users: [ownUser()], account });
 }
 
 function start(order: RelayOrder): Promise<Relay> {
   const source = join(import.meta.dirname, "relay-main.ts");
   const file = existsSync(source) ? source : join(import.meta.dirname, "migration-relay.js");
-  const child = spawn(process.execPath, ["--no-warnings", file], { env: toolEnvironment() });
+  const [command, ...args] = [...NO_NEW_PRIVILEGES, process.execPath, "--no-warnings", file];
+  const child = spawn(command, args, { env: toolEnvironment() });
   dropPriority(child.pid);
   let said = "";
   child.stderr.setEncoding("utf8").on("data", (text: string) => (said += text));

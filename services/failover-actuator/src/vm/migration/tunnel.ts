@@ -11,7 +11,7 @@ import {
   type VmTunnel,
   VmTunnelSchema,
 } from "@quorate/contracts";
-import type { Bus, BusSubscription } from "@quorate/runtime";
+import type { Account, Bus, BusSubscription, ServiceContext } from "@quorate/runtime";
 import { anyPort, nextFreePort } from "./ports.ts";
 import { type Relay, startSourceRelay, startTargetRelay } from "./relay.ts";
 
@@ -56,6 +56,7 @@ interface Channel {
 export class MigrationTunnels {
   readonly #bus: Bus;
   readonly #directory: string;
+  readonly #relayUser: Account | undefined;
   readonly #expects: (vm: string, from: NodeId) => boolean;
   readonly #libvirtSockets: readonly string[];
   readonly #channels = new Map<string, Channel>();
@@ -64,17 +65,18 @@ export class MigrationTunnels {
   readonly #subscriptions: readonly BusSubscription[];
 
   /**
-   * `directory` holds the sockets and must be visible to this host's libvirt, which a container's /tmp may not be.
+   * `runDir` holds the sockets and must be visible to this host's libvirt, which a container's /tmp may not be.
    * `expects` returns whether a master has ordered this host to receive that VM from that node.
    */
   constructor(
     bus: Bus,
-    directory: string,
+    { runDir, users }: Pick<ServiceContext, "runDir" | "users">,
     expects: (vm: string, from: NodeId) => boolean,
     libvirtSockets: readonly string[] = LIBVIRT_SOCKETS,
   ) {
     this.#bus = bus;
-    this.#directory = directory;
+    this.#directory = runDir;
+    this.#relayUser = users?.relay;
     this.#expects = expects;
     this.#libvirtSockets = libvirtSockets;
     this.#subscriptions = [
@@ -100,7 +102,7 @@ export class MigrationTunnels {
         REQUEST_TIMEOUT_MS,
       );
       if (encryption !== undefined && relayPort !== undefined)
-        relay = await startSourceRelay(encryption, relayPort);
+        relay = await startSourceRelay(encryption, relayPort, this.#relayUser);
       return await this.#listen({ vm, to, id, relay, port }, withdraw);
     } catch (error) {
       relay?.close();
@@ -171,7 +173,7 @@ export class MigrationTunnels {
       const hint = "Check it with `virsh list` on that host: libvirt's daemon must run.";
       throw new QuorateError("HYPERVISOR_DOWN", `Libvirt does not answer on node ${this.#bus.nodeId}.`, hint);
     }
-    const relay = body.relay === undefined ? null : await startTargetRelay(body.relay);
+    const relay = body.relay === undefined ? null : await startTargetRelay(body.relay, this.#relayUser);
     this.#join(id, connect(path), from, relay);
     setTimeout(() => this.#channels.get(id)?.received === 0 && this.#end(id), UNUSED_LIMIT_MS).unref();
     return relay === null ? { port: await nextFreePort() } : { relayPort: relay.port };

@@ -90,7 +90,7 @@ export function createHostParts(
     nowMs: () => monotonicUs() / 1000,
   });
 
-  const tunnels = new MigrationTunnels(bus, context.runDir, (vm, from) => {
+  const tunnels = new MigrationTunnels(bus, context, (vm, from) => {
     const order = later().vmLoop.host.orders[vm]?.order;
     return order?.kind === "incoming" && order.from === from;
   });

@@ -1,0 +1,91 @@
+/**
+ * Limits how often strangers and local users may connect to the nats-server, on which every lease depends. The server
+ * counts a client against its limit before the login, and has no limit for routes (ADR 99). The health ports of the
+ * processes that renew leases are limited too, because a flood would use up their share of real-time scheduling.
+ */
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+import type { ClusterConfig } from "@quorate/contracts";
+import { healthPortOf, type Logger, type Users } from "@quorate/runtime";
+import { findTool } from "./programs.ts";
+
+const TABLE = "inet quorate_ports";
+const REMOVAL = `table ${TABLE}\ndelete table ${TABLE}\n`;
+/** The server ends a connection without a login after at most 5 s, so each rule lets at most 70 of them wait. */
+const OVER_LIMIT = "limit rate over 10/second burst 20 packets drop";
+const HEALTH_OVER_LIMIT = "limit rate over 50/second burst 100 packets drop";
+const RENEWING = ["membership", "quorum-evaluator", "failover-actuator"] as const;
+const SYN = "tcp flags & (syn | ack) == syn";
+const POLL_MS = 30_000;
+const NFT_LIMIT_MS = 5000;
+
+export interface LimitedPorts {
+  readonly config: Pick<ClusterConfig, "routePort" | "nodes">;
+  readonly busPort: number;
+  readonly healthBase: number;
+  readonly users: Users | undefined;
+}
+
+/** The nodes themselves are never limited, so a flood cannot keep them from connecting. */
+function portLimitRules({ config, busPort, healthBase, users }: LimitedPorts): string {
+  const addresses = config.nodes.flatMap((node) => node.addresses.map((each) => each.split("%")[0] ?? ""));
+  const nodes = (field: "saddr" | "daddr") =>
+    [false, true].flatMap((isV6) => {
+      const own = new Set(addresses.filter((address) => address.includes(":") === isV6));
+      return own.size === 0 ? [] : [`${isV6 ? "ip6" : "ip"} ${field} { ${[...own].join(", ")} }`];
+    });
+  const route = `tcp dport ${config.routePort} ${SYN}`;
+  const ours = new Set([0, users?.bus.uid ?? 0, users?.membership.uid ?? 0]);
+  const otherUser = `meta skuid != { ${[...ours].join(", ")} }`;
+  const healthPorts = RENEWING.map((service) => healthPortOf(service, healthBase)).join(", ");
+  const chains = {
+    input: [...nodes("saddr").map((node) => `${route} ${node} accept`), `${route} ${OVER_LIMIT}`],
+    // Local users, and guests behind NAT, reach other nodes with this node's address.
+    output: [
+      `tcp dport ${busPort} ${SYN} ip daddr 127.0.0.1 ${otherUser} ${OVER_LIMIT}`,
+      `tcp dport { ${healthPorts} } ${SYN} ip daddr 127.0.0.1 ${otherUser} ${HEALTH_OVER_LIMIT}`,
+      ...nodes("daddr").map((node) => `${route} ${node} ${otherUser} ${OVER_LIMIT}`),
+    ],
+    forward: nodes("daddr").map((node) => `${route} ${node} ${OVER_LIMIT}`),
+  };
+  const body = Object.entries(chains).flatMap(([hook, rules]) => [
+    `chain ${hook} {`,
+    `type filter hook ${hook} priority filter; policy accept;`,
+    ...rules,
+    "}",
+  ]);
+  return `${REMOVAL}table ${TABLE} {\n${body.join("\n")}\n}\n`;
+}
+
+/** Loads the rules, and again when they change or a firewall has flushed them. The node also runs without them. */
+export function keepPortLimits(wanted: () => LimitedPorts, logger: Logger): { end(): Promise<void> } {
+  let loaded = "";
+  let problem = "";
+  const reconcile = async () => {
+    try {
+      const rules = portLimitRules(wanted());
+      if (rules === loaded && (await nft(`list table ${TABLE}`).catch(() => false))) return;
+      await nft(rules);
+      [loaded, problem] = [rules, ""];
+    } catch (error) {
+      const { message, stderr } = error as Error & { stderr?: string };
+      const cause = stderr?.trim() || message;
+      if (cause !== problem) logger.warn(`Connections to the nats-server are not limited: ${cause}`);
+      problem = cause;
+    }
+  };
+  let inFlight = reconcile();
+  const poll = setInterval(() => void (inFlight = inFlight.then(reconcile)), POLL_MS);
+  return {
+    async end() {
+      clearInterval(poll);
+      await inFlight;
+      await nft(REMOVAL).catch(() => false);
+    },
+  };
+}
+
+async function nft(commands: string): Promise<true> {
+  await promisify(execFile)(findTool("nft"), [commands], { timeout: NFT_LIMIT_MS });
+  return true;
+}
