@@ -114,8 +114,8 @@ it("drops only the flooding address's connections at ten times its limit", { tim
   const flood = [];
   for (let count = 0; count < 1280; count += 1) flood.push(await open("127.0.0.3"));
   expect(await signer()).toBe("cluster authority");
+  await expect.poll(() => flood.filter(({ closed }) => !closed).length, POLL_OPTIONS).toBeLessThan(128);
   expect(slowUser.closed).toBe(false);
-  expect(flood.filter(({ closed }) => !closed).length).toBeLessThan(128);
   // No client may take for ever over its handshake.
   await once(slowUser, "close");
   for (const socket of flood) socket.destroy();
