@@ -112,6 +112,10 @@ describe("the network of a VM's NFS client", () => {
     expect(seenAs()).toBeNull();
   });
 
+  it("has a lock that no local user can hold", () => {
+    expect(inHost(`stat --format %a ${directory}.lock`)).toBe("600\n");
+  });
+
   it("reaches no other address, even with a route to it", async () => {
     await open({ network: true, storage: true });
     inClient("ip", "route", "add", "default", "via", GATEWAY.address);

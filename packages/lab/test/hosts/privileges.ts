@@ -12,6 +12,13 @@ const EXPOSED = String.raw`ss -Hlntuwp0 | awk '$5 !~ /^(127\.|\[::1\])/' | grep 
     $(tr '\0' ' ' < /proc/$pid/cmdline | grep -oE 'nats-server|[a-z-]+/dist/[a-z-]+|^[a-z/-]+' | tail -n 1)
 done 2> /dev/null`;
 
+/** None of these holds a secret, or is locked with flock. */
+const PUBLIC_FILES = [
+  /^read \/etc\/quorate\/(?:cluster\.conf|node\.env|\w+\.crt|ssh-names)$/,
+  /^read \/run\/quorate\/(?:node\.json|real-time\.json|relocated|service\.lock|pids\/.*)$/,
+  /^read \/run\/quorate-self-test$/,
+];
+
 /** `during` must live-migrate a VM to the host, which must be the master and serve the console. */
 export async function checkExposedProcesses(host: DebianHost, during: () => Promise<unknown>): Promise<void> {
   const watched = host.run(`until [ -e /tmp/watched ]; do ${EXPOSED}; sleep 0.1; done | sort -u`, {
@@ -43,9 +50,7 @@ export async function checkFileAccess(host: DebianHost): Promise<void> {
     return (await host.run(script)).trim().split("\n").sort();
   };
   const everybody = await accessOf("nobody");
-  const isPublic =
-    /^read \/(?:etc\/quorate\/(?:cluster\.conf|node\.env|\w+\.crt|ssh-names)|run\/quorate\/(?:node\.json|pids\/.*))$/;
-  expect(everybody.filter((line) => !isPublic.test(line))).toEqual([]);
+  expect(everybody.filter((line) => !PUBLIC_FILES.some((pattern) => pattern.test(line)))).toEqual([]);
   const own = async (user: string) => (await accessOf(user)).filter((line) => !everybody.includes(line));
   expect(await own("quorate-bus")).toEqual(
     ["authorities.crt", "identity.pem", "nats-server.conf"].map((name) => `read /run/quorate/bus/${name}`),

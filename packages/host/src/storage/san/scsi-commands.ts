@@ -1,5 +1,5 @@
 /** Sends SCSI-3 reservation commands over one path, with sg3-utils. */
-import { existsSync, mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import type { HostContext } from "../../tools/host-context.ts";
 import { runTool, toolFailed } from "../../tools/run-tool.ts";
@@ -86,6 +86,8 @@ export class ScsiCommands {
    */
   register(device: string, key: string): Promise<boolean> {
     mkdirSync(dirname(this.#lockFile), { recursive: true });
+    // Anyone who can open the file can hold the lock.
+    writeFileSync(this.#lockFile, "", { mode: 0o600 });
     const locked: typeof runOnSan = (host, command, timeoutMs) =>
       runTool(host, ["flock", "--shared", "--no-fork", this.#lockFile, ...command], { timeoutMs });
     return this.#change(device, ["--register", `--param-sark=${key}`, "--param-aptpl"], TIMEOUT_MS, locked);

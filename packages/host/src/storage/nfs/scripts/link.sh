@@ -7,7 +7,8 @@ namespace=$directory.net
 umask 022
 mkdir -p "${directory%/*}"
 # The release of a crashed predecessor may still be running, and would remove what is created here.
-exec 9>"$directory.lock"
+# Anyone who can open a lock file can hold the lock.
+umask 077 && exec 9>"$directory.lock" && umask 022
 flock --wait 10 9
 # show.sh makes this link for a stopped VM.
 [ ! -L "$directory" ] || rm "$directory"

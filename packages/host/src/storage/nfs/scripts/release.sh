@@ -5,7 +5,8 @@ directory=$1 link=$2 user=$3
 root=${directory%/*}
 umask 022
 mkdir -p "$root"
-exec 9>"$directory.lock"
+# Anyone who can open a lock file can hold the lock.
+umask 077 && exec 9>"$directory.lock" && umask 022
 flock --wait 45 9
 
 # Safety rests on this step alone. A namespace never gets a second link, so what is left in it has no way out.

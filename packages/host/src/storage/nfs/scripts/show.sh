@@ -6,7 +6,8 @@ shift
 view=${directory%/*}/read-only
 umask 022
 mkdir -p "$view"
-exec 8>"$view.lock"
+# Anyone who can open a lock file can hold the lock.
+umask 077 && exec 8>"$view.lock" 9>"$directory.lock" && umask 022
 flock --wait 5 8
 
 # This asks no server. The last line is the mount on top.
@@ -23,6 +24,5 @@ for path; do
   mount --internal-only --no-mtab --no-canonicalize --make-private -o bind,ro,nosuid,nodev,noexec "$path" "$view$path"
 done
 
-exec 9>"$directory.lock"
 flock --wait 5 9
 [ -e "$directory" ] || [ -e "$directory.net" ] || ln -sT read-only "$directory"
