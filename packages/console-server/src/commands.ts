@@ -2,9 +2,9 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DEFINITION_FILE } from "@quorate/queries";
-import { type Issuer, ISSUER_VARIABLE, QuorateError } from "@quorate/contracts";
+import { type ConsoleRole, type Issuer, ISSUER_VARIABLE, QuorateError } from "@quorate/contracts";
 
-/** The limit on concurrent commands. Each is a process of about 60 MB. */
+/** The limit on concurrent commands of each role, so that none waits for another's. Each is a process of about 60 MB. */
 const MAX_CONCURRENT_COMMANDS = 4;
 
 export interface CommandResult {
@@ -16,7 +16,7 @@ export interface CommandResult {
 export class Commands {
   readonly #pathOptions: readonly string[];
   readonly #runDir: string;
-  #running = 0;
+  readonly #running = new Map<ConsoleRole, number>();
 
   constructor({ runDir, stateDir }: { runDir: string; stateDir: string }) {
     this.#runDir = runDir;
@@ -24,8 +24,8 @@ export class Commands {
   }
 
   /** Throws QuorateError ALREADY_RUNNING if too many commands are running. */
-  assertBelowLimit(): void {
-    if (this.#running < MAX_CONCURRENT_COMMANDS) return;
+  assertBelowLimit(role: ConsoleRole): void {
+    if ((this.#running.get(role) ?? 0) < MAX_CONCURRENT_COMMANDS) return;
     const hint = "Wait until one of them has ended.";
     throw new QuorateError(
       "ALREADY_RUNNING",
@@ -40,12 +40,12 @@ export class Commands {
    */
   async run(
     args: readonly string[],
-    by: Issuer,
+    { by, role }: { by: Issuer; role: ConsoleRole },
     format: "json" | "text",
     onText: (text: string) => void = () => undefined,
     definition: string | null = null,
   ): Promise<CommandResult> {
-    this.#running += 1;
+    this.#count(role, 1);
     const directory = definition === null ? null : mkdtempSync(join(this.#runDir, "console-order-"));
     const options = format === "json" ? [...this.#pathOptions, "--json"] : this.#pathOptions;
     try {
@@ -67,9 +67,13 @@ export class Commands {
         child.on("close", (code) => resolve({ exitCode: code ?? 1, stdout }));
       });
     } finally {
-      this.#running -= 1;
+      this.#count(role, -1);
       if (directory !== null) rmSync(directory, { recursive: true, force: true });
     }
+  }
+
+  #count(role: ConsoleRole, change: number): void {
+    this.#running.set(role, (this.#running.get(role) ?? 0) + change);
   }
 }
 

@@ -6,6 +6,7 @@ import { VmFeed } from "./vm-feed.ts";
 import type { TimelineUpdate } from "./timeline.ts";
 import type { ClusterSnapshot, ClusterPoller } from "./poller.ts";
 
+/** Each of the two kinds has this limit, so that local users without a login cannot lock the others out. */
 const STREAMS_LIMIT = 32;
 /** A client that falls further behind is disconnected. It reconnects and receives the current state. */
 const BEHIND_LIMIT_BYTES = 8 * 1024 * 1024;
@@ -17,6 +18,7 @@ export class Streams {
   readonly #history: History;
   readonly #vmFeed = new VmFeed();
   readonly #streams = new Set<ServerResponse>();
+  readonly #anonymous = new Set<ServerResponse>();
   #unsubscribe: (() => void) | null = null;
 
   constructor(poller: ClusterPoller, own: { nodeId: NodeId; stateDir: string }) {
@@ -32,8 +34,9 @@ export class Streams {
   }
 
   /** Throws QuorateError REQUEST_TIMEOUT if too many streams are open. */
-  assertBelowLimit(): void {
-    if (this.#streams.size < STREAMS_LIMIT) return;
+  assertBelowLimit(isAnonymous: boolean): void {
+    const { size } = this.#anonymous;
+    if ((isAnonymous ? size : this.#streams.size - size) < STREAMS_LIMIT) return;
     throw new QuorateError(
       "REQUEST_TIMEOUT",
       `${STREAMS_LIMIT} pages of this node's console are open already.`,
@@ -41,8 +44,9 @@ export class Streams {
     );
   }
 
-  open(stream: ServerResponse, lastEventId: string): void {
+  open(stream: ServerResponse, lastEventId: string, isAnonymous: boolean): void {
     this.#streams.add(stream);
+    if (isAnonymous) this.#anonymous.add(stream);
     stream.on("close", () => this.#end(stream));
     stream.write(`retry: ${RECONNECT_MS}\n\n`);
     send(stream, "hello", { version: QUORATE_VERSION });
@@ -61,6 +65,7 @@ export class Streams {
 
   #end(stream: ServerResponse): void {
     this.#streams.delete(stream);
+    this.#anonymous.delete(stream);
     if (this.#streams.size > 0) return;
     this.#unsubscribe?.();
     this.#unsubscribe = null;

@@ -53,8 +53,16 @@ export function safeRecord({ code, message, facts }: AuditRecord): AuditRecord {
   return { code, message: safeLine(message), facts: { ...facts, ...Object.fromEntries(safe) } };
 }
 
+/** A password may contain any character, and a query may hold a key. */
+function withoutCredentials(url: string): string {
+  const at = url.lastIndexOf("@");
+  const query = url.indexOf("?");
+  if (query >= 0 && query < at) return "://…";
+  return `://${at < 0 ? "" : "…"}${url.slice(at < 0 ? 3 : at, query < 0 ? undefined : query)}${query < 0 ? "" : "?…"}`;
+}
+
 function safeLine(text: string): string {
-  const line = printable(text.replaceAll(/:\/\/[^\s/]*@/g, "://…@"))
+  const line = printable(text.replaceAll(/:\/\/\S+/g, withoutCredentials))
     .replaceAll("\n", "\\n")
     .replaceAll("\t", "\\t");
   return line.length > TEXT_LIMIT ? `${line.slice(0, TEXT_LIMIT).toWellFormed()}…` : line;

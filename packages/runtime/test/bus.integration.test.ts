@@ -9,6 +9,7 @@ import { until } from "@quorate/testing";
 import fc from "fast-check";
 import { connect } from "nats";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
+import { z } from "zod";
 import { BusConnection } from "../src/bus/connection.ts";
 import { type Bus, monotonicUs } from "../src/index.ts";
 import { freePort } from "./free-port.ts";
@@ -222,6 +223,15 @@ describe("bus", () => {
     });
   });
 
+  it("carries out no request that expects no answer", async () => {
+    const bus = await connected();
+    const targets: number[] = [];
+    bus.serve("quorum-evaluator", "move", ({ target }) => ({ term: targets.push(target) }));
+    bus.publish(requestSubject("VMmanager", 2, "quorum-evaluator", "move"), z.unknown(), { target: 4 });
+    await bus.request("quorum-evaluator", "move", 2, { target: 8 }, 5000);
+    expect(targets).toEqual([8]);
+  });
+
   it("drops and counts every invalid incoming message (fuzz)", async () => {
     const bus = await connected();
     let handled = 0;
@@ -259,7 +269,7 @@ describe("bus", () => {
         ),
         fc.constantFrom(...subjects),
         (data, subject) => {
-          stranger.publish(subject, data);
+          stranger.publish(subject, data, { reply: "_INBOX.nobody" });
           sent += 1;
         },
       ),

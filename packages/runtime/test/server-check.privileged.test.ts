@@ -1,10 +1,11 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { createServer } from "node:net";
+import { readFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { until } from "@quorate/testing";
 import { expect, it, onTestFinished } from "vitest";
 import { checkServer } from "../src/bus/server-check.ts";
-import { Bus, createLogger } from "../src/index.ts";
+import { Bus, createLogger, loopbackListener } from "../src/index.ts";
 import { freePort } from "./free-port.ts";
 import { credentials, NatsFixture, plainConf } from "./nats-fixture.ts";
 
@@ -53,4 +54,24 @@ it("notices a listener that was replaced while the connection was made", async (
   const second = await listen();
   onTestFinished(() => void second.close());
   expect(confirm).toThrow("replaced");
+});
+
+it("finds each listener and its user among many", async () => {
+  const servers = Array.from({ length: 600 }, () => createServer().listen(0, "127.0.0.1"));
+  onTestFinished(() => servers.forEach((server) => void server.close()));
+  await Promise.all(servers.map((server) => once(server, "listening")));
+  const listed = readFileSync("/proc/net/tcp", "utf8");
+  const ports = servers.map((server) => (server.address() as AddressInfo).port);
+  const place = (port: number) => listed.indexOf(`0100007F:${port.toString(16).toUpperCase()} 00000000:0000`);
+  const [first = 0, ...others] = ports.toSorted((left, right) => place(left) - place(right));
+  for (const port of [first, others.at(-1) ?? 0]) {
+    const inode = listed.slice(place(port)).split(/\s+/)[8];
+    expect(loopbackListener(port)).toEqual({ uid: 0, inode });
+  }
+  const port = await freePort();
+  expect(loopbackListener(port)).toBeNull();
+  const args = ["-MIO::Socket::INET", "-e", OTHER_SERVER, String(port)];
+  const other = spawn("perl", args, { uid: 65_534, gid: 65_534, cwd: "/" });
+  onTestFinished(() => void other.kill());
+  await until("the other user's listener", () => loopbackListener(port)?.uid === 65_534);
 });

@@ -2,12 +2,15 @@
  * Limits how often strangers and local users may connect to the nats-server, on which every lease depends. The server
  * counts a client against its limit before the login, and has no limit for routes (ADR 99). The health ports of the
  * processes that renew leases are limited too, because a flood would use up their share of real-time scheduling.
+ *
+ * A user who takes the port of the bus, the routes or the console while its process restarts cannot answer on it.
  */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import type { ClusterConfig } from "@quorate/contracts";
 import { healthPortOf, type Logger, type Users } from "@quorate/runtime";
 import { findTool } from "./programs.ts";
+import { serverUsers } from "./users.ts";
 
 const TABLE = "inet quorate_ports";
 const REMOVAL = `table ${TABLE}\ndelete table ${TABLE}\n`;
@@ -29,22 +32,31 @@ export interface LimitedPorts {
 /** The nodes themselves are never limited, so a flood cannot keep them from connecting. */
 function portLimitRules({ config, busPort, healthBase, users }: LimitedPorts): string {
   const addresses = config.nodes.flatMap((node) => node.addresses.map((each) => each.split("%")[0] ?? ""));
-  const nodes = (field: "saddr" | "daddr") =>
-    [false, true].flatMap((isV6) => {
-      const own = new Set(addresses.filter((address) => address.includes(":") === isV6));
-      return own.size === 0 ? [] : [`${isV6 ? "ip6" : "ip"} ${field} { ${[...own].join(", ")} }`];
+  const nodes = (...fields: ("saddr" | "daddr")[]) =>
+    ["ip", "ip6"].flatMap((family) => {
+      const own = new Set(addresses.filter((address) => address.includes(":") === (family === "ip6")));
+      const matches = fields.map((field) => `${family} ${field} { ${[...own].join(", ")} }`);
+      return own.size === 0 ? [] : [matches.join(" ")];
     });
+  const noneOf = (...uids: (number | undefined)[]) =>
+    `meta skuid != { ${[...new Set([0, ...uids.flatMap((uid) => uid ?? [])])].join(", ")} }`;
+  const notServer = noneOf(...serverUsers());
+  const otherUser = noneOf(...serverUsers(), users?.membership.uid);
   const route = `tcp dport ${config.routePort} ${SYN}`;
-  const ours = new Set([0, users?.bus.uid ?? 0, users?.membership.uid ?? 0]);
-  const otherUser = `meta skuid != { ${[...ours].join(", ")} }`;
   const healthPorts = RENEWING.map((service) => healthPortOf(service, healthBase)).join(", ");
+  const fromConsole = `tcp sport ${healthPortOf("journal", healthBase)} ip saddr 127.0.0.1`;
   const chains = {
-    input: [...nodes("saddr").map((node) => `${route} ${node} accept`), `${route} ${OVER_LIMIT}`],
-    // Local users, and guests behind NAT, reach other nodes with this node's address.
+    input: [...nodes("saddr", "daddr").map((both) => `${route} ${both} accept`), `${route} ${OVER_LIMIT}`],
     output: [
       `tcp dport ${busPort} ${SYN} ip daddr 127.0.0.1 ${otherUser} ${OVER_LIMIT}`,
       `tcp dport { ${healthPorts} } ${SYN} ip daddr 127.0.0.1 ${otherUser} ${HEALTH_OVER_LIMIT}`,
+      // Local users, and guests behind NAT, reach other nodes with this node's address.
       ...nodes("daddr").map((node) => `${route} ${node} ${otherUser} ${OVER_LIMIT}`),
+      `tcp sport ${busPort} ip saddr 127.0.0.1 ${notServer} drop`,
+      ...nodes("saddr").map((node) => `tcp sport ${config.routePort} ${node} ${notServer} drop`),
+      // An HTTP client sends its token first, so the handshake itself must fail, even one with a SYN cookie and no user.
+      `${fromConsole} meta skuid 0 accept`,
+      `${fromConsole} tcp flags & syn == syn drop`,
     ],
     forward: nodes("daddr").map((node) => `${route} ${node} ${OVER_LIMIT}`),
   };

@@ -5,6 +5,7 @@ import { findNode, loadConfiguration, parseConfiguration, refuseDangerous } from
 import { type ClusterConfig, type NodeConfig, type NodeId, QuorateError, SERVICES } from "@quorate/contracts";
 import { decodeText, encodeText } from "@quorate/corosync-conf";
 import {
+  findUsers,
   healthPortOf,
   lockDirectory,
   type ProcessIdentity,
@@ -57,7 +58,7 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
   }
   refuseSecond(options.runDir);
   holdRunDirectory(options.runDir);
-  const running = findRunning(nodePrograms(options), options.runDir);
+  const running = findRunning(nodePrograms(options, findUsers()), options.runDir);
   const warnings: string[] = [];
   const attempt = async (check: () => void | Promise<void>, isHarmless = running.size > 0) => {
     try {

@@ -16,6 +16,8 @@ export interface Program {
   name: string;
   /** A command that lowers the privileges, and then becomes the program. */
   prefix?: readonly string[];
+  /** The user that the process becomes, if it gives up root. */
+  uid?: number | undefined;
   command: string;
   args: string[];
   environment: Record<string, string>;
@@ -102,6 +104,7 @@ export function nodePrograms(paths: ProgramPaths, users?: Users): Program[] {
   const nats: Program = {
     name: "nats-server",
     prefix: users === undefined ? [] : asUser(users.bus),
+    uid: users?.bus.uid,
     command: findTool("nats-server"),
     args: ["-c", serverConfPath(runDir)],
     // By default Go lets 4 MB of garbage accumulate. With this GOGC it is 1 MB.
@@ -123,6 +126,7 @@ export function nodePrograms(paths: ProgramPaths, users?: Users): Program[] {
       name: service,
       // Membership gives up root itself, once it has read its keys.
       prefix: service === "membership" && users !== undefined ? NO_NEW_PRIVILEGES : [],
+      uid: service === "membership" ? users?.membership.uid : undefined,
       command: process.execPath,
       args: [...flags, entry, "--node-id", String(nodeId), "--state-dir", stateDir, "--run-dir", runDir],
       environment: {

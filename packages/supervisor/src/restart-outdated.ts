@@ -19,13 +19,13 @@ const FREE_SPACE_POLL_MS = 1000;
 const MARKER = "renewing";
 
 /**
- * nats-server comes first, then the services from least to most critical, so that a broken build shows where it does no
- * harm.
+ * From least to most critical, so that a broken build shows where it does no harm. The nats-server follows the
+ * config-distributor, whose older versions would not keep its configuration current.
  */
 const ORDER = [
-  "nats-server",
   "journal",
   "config-distributor",
+  "nats-server",
   "membership",
   "quorum-evaluator",
   "failover-actuator",
@@ -44,8 +44,6 @@ export interface OutdatedOptions {
    */
   isRestart: boolean;
   recordReason(reason: Reason): void;
-  /** Called just before a process is replaced. */
-  prepare(process: string): Promise<void>;
 }
 
 /**
@@ -90,15 +88,12 @@ async function restartWhenDiskAllows(
 
 async function restartAndReport(
   outdated: readonly SupervisedProcess[],
-  { node, bus, clusterName, tokenMs, recordReason, prepare }: OutdatedOptions,
+  { node, bus, clusterName, tokenMs, recordReason }: OutdatedOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const deps = {
     problems: () => nodeProblems(bus, { ...node, clusterName }),
-    async untilIdle(process: string) {
-      await awaitMigrations(process, { bus, recordReason }, signal);
-      await prepare(process);
-    },
+    untilIdle: (process: string) => awaitMigrations(process, { bus, recordReason }, signal),
     settledMs: tokenMs,
     healthyLimitMs: HEALTHY_LIMIT_MS + 3 * tokenMs,
   };

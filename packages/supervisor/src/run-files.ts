@@ -4,16 +4,14 @@ import { dirname, join } from "node:path";
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
 import {
   BusCredentialsSchema,
-  findUsers,
   type NodeFile,
   readRunFile,
   runningServerConfPath,
-  UNNAMED_IDS,
   type Users,
   writeMembershipFiles,
   writeRunFileSync,
 } from "@quorate/runtime";
-import { makeUserDirectories } from "./users.ts";
+import { makeUserDirectories, serverUsers } from "./users.ts";
 
 interface NodePaths
   extends Pick<NodeFile, "nodeId" | "stateDir" | "runDir" | "keysDir" | "busPort" | "healthBase"> {
@@ -44,14 +42,12 @@ export function runFiles(options: NodePaths, config: ClusterConfig, users: Users
     users,
   };
   const url = `nats://127.0.0.1:${options.busPort}`;
-  // The running server may have been started under any of these.
-  const serverUsers = [...new Set([0, findUsers().bus.uid, UNNAMED_IDS.bus])];
   const credentials = (["service", "reader"] as const).flatMap((user) => {
     const path = join(options.runDir, user === "service" ? "bus.json" : "reader.json");
     const password =
       knownPassword(path) ?? servedPassword(options.runDir, user) ?? randomBytes(24).toString("base64url");
     const paths = user === "service" ? [path] : [path, join(options.runDir, READER_DIRECTORY, "reader.json")];
-    const content = { url, user, password, ...(user === "service" && { serverUsers }) };
+    const content = { url, user, password, ...(user === "service" && { serverUsers: serverUsers() }) };
     return paths.map((each) => ({ path: each, content, mode: 0o600 }));
   });
   return [{ path: join(options.runDir, "node.json"), content: node, mode: 0o644 }, ...credentials];

@@ -362,7 +362,8 @@ function raiseCpuShare(pid: number): void {
 
 /**
  * Finds the running processes of these programs, by program name. It uses the pid files, and falls back to matching
- * arguments in case the supervisor was killed before it wrote a file.
+ * arguments in case the supervisor was killed before it wrote a file. Anybody can start a process with those, so it
+ * must be root's or that of the program's own user.
  */
 export function findRunning(programs: readonly Program[], runDir: string): Map<string, ProcessIdentity> {
   const found = new Map<string, ProcessIdentity>();
@@ -379,6 +380,8 @@ export function findRunning(programs: readonly Program[], runDir: string): Map<s
       const name = lost.get(commandLine.slice(commandLine.indexOf("\0") + 1, -1));
       const running = name === undefined ? null : identifyProcess(Number(entry));
       if (name === undefined || running === null) continue;
+      const uid = Number(/^Uid:\s+(\d+)/m.exec(readFileSync(`/proc/${entry}/status`, "utf8"))?.[1]);
+      if (uid !== process.getuid?.() && uid !== programs.find((each) => each.name === name)?.uid) continue;
       // A successor that still waits has the same arguments, and is younger.
       const other = found.get(name);
       if (other === undefined || Number(running.startTime) < Number(other.startTime))

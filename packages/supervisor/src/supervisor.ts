@@ -10,7 +10,6 @@ import {
   DecisionRecorder,
   EventPublisher,
   identifyProcess,
-  isOlderServerRunning,
   type Logger,
   createLogger,
   pidFilePath,
@@ -149,13 +148,8 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   const adopted = supervised.filter((one) => running.has(one.program.name));
   const { clusterName, tokenMs } = config;
   const restartControl = new AbortController();
-  // An older config-distributor keeps only the file of its own version current.
-  const prepare = async (name: string) => {
-    if (name === "nats-server" && isOlderServerRunning(runDir))
-      await applyNatsServerConf(options, runningConfig());
-  };
   const restarting = restartOutdated(
-    { node: options, clusterName, tokenMs, bus, adopted, isRestart: !wasKilled, recordReason, prepare },
+    { node: options, clusterName, tokenMs, bus, adopted, isRestart: !wasKilled, recordReason },
     restartControl.signal,
   );
   // A standby is not loaded during the rolling restart, which loads successors of its own.

@@ -6,6 +6,7 @@ import {
   type Account,
   findUsers,
   NO_NEW_PRIVILEGES,
+  UNNAMED_IDS,
   USER_DIRECTORIES,
   type Users,
   userDirectory,
@@ -16,6 +17,11 @@ const FIRST_UNPRIVILEGED_PORT = 1024;
 /** The prefix that runs a program as this user. */
 export function asUser({ uid, gid }: Account): string[] {
   return [...NO_NEW_PRIVILEGES, `--reuid=${uid}`, `--regid=${gid}`, "--clear-groups", "--inh-caps=-all"];
+}
+
+/** The running nats-server may have been started under any of these. */
+export function serverUsers(): number[] {
+  return [...new Set([0, findUsers().bus.uid, UNNAMED_IDS.bus])];
 }
 
 /** A node that has run as root under an older version must go on working, so an obstacle is returned and not thrown. */

@@ -1,4 +1,4 @@
-import { type ChildProcess, fork } from "node:child_process";
+import { type ChildProcess, fork, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
   existsSync,
@@ -251,6 +251,14 @@ describe("supervised process", () => {
     expect(current(one)).toEqual(first);
     expect(isAlive(first)).toBe(true);
     expect(seen.ended).toEqual([]);
+  });
+
+  it("is not taken for another user's process with the same arguments", () => {
+    const program = { ...napper(), command: "sleep", args: [`1001.${process.pid}`] };
+    const other = spawn(program.command, program.args, { uid: 65_534, cwd: "/" });
+    supervisors.push(other);
+    expect(findRunning([program], paths.runDir).size).toBe(0);
+    expect(findRunning([{ ...program, uid: 65_534 }], paths.runDir).get("napper")?.pid).toBe(other.pid);
   });
 
   it("is recognised by its arguments when its pid file is lost", async () => {

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createConnection } from "node:net";
+import { createConnection, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
@@ -111,7 +111,7 @@ it("drops only the flooding address's connections at ten times its limit", { tim
     return socket;
   };
   const slowUser = await open("127.0.0.2");
-  const flood = [];
+  const flood: Socket[] = [];
   for (let count = 0; count < 1280; count += 1) flood.push(await open("127.0.0.3"));
   expect(await signer()).toBe("cluster authority");
   await expect.poll(() => flood.filter(({ closed }) => !closed).length, POLL_OPTIONS).toBeLessThan(128);

@@ -102,6 +102,22 @@ it("keeps a token's connection during a flood from its own address", async () =>
   for (const socket of [...flood, user.socket]) socket.destroy();
 });
 
+it("opens a user's stream while local users without a login hold all of theirs", async () => {
+  const local = await Promise.all(Array.from({ length: 33 }, () => fetch(`${site.origin}/api/v1/stream`)));
+  expect(local.filter(({ ok }) => ok)).toHaveLength(32);
+  const sent = request({
+    host,
+    port,
+    ca,
+    path: "/api/v1/stream",
+    headers: { authorization: "Bearer viewer" },
+  }).end();
+  const [answer] = (await once(sent, "response")) as [IncomingMessage];
+  expect(String(await once(answer, "data"))).toContain("retry");
+  answer.destroy();
+  for (const { body } of local) await body?.cancel();
+});
+
 it("survives malformed requests, and lets none of them in", { timeout: 60_000 }, async () => {
   const valid = [
     "GET /api/v1/config HTTP/1.1\r\nHost: a\r\nCookie: a=b\r\n\r\nGET /api/v1/config HTTP/1.1\r\nHost: a\r\n\r\n",

@@ -39,7 +39,7 @@ import { IncarnationFile } from "./incarnation-file.ts";
 import { LinkLoss } from "./link-loss.ts";
 import { exportMetrics } from "./metrics.ts";
 import { membershipProblems } from "./problems.ts";
-import { askRoot, giveUpRoot, isRootExpected, keysWithNewOne } from "./unprivileged.ts";
+import { askRoot, giveUpRoot, isOtherUserExpected, keysWithNewOne } from "./unprivileged.ts";
 import { readClusterKey } from "./wire/key-file.ts";
 import { KeyTable } from "./wire/key-table.ts";
 
@@ -188,10 +188,10 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
 
   let wasConnected = true;
   const housekeeping = setInterval(() => {
-    if (user !== undefined && !bus.connected && !wasConnected && isRootExpected(runDir))
+    if (user !== undefined && !bus.connected && !wasConnected && isOtherUserExpected(runDir, user))
       throw new QuorateError(
         "BUS_UNREACHABLE",
-        "The nats-server of another version may not know this process's login.",
+        "The supervisor now runs this service as another user, and this process has no login for the bus.",
         "Nothing to do: the process is restarted.",
       );
     wasConnected = bus.connected;

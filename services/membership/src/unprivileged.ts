@@ -47,10 +47,11 @@ export async function keysWithNewOne(
   throw new QuorateError("REQUEST_TIMEOUT", `Node ${bus.nodeId} has not made a new key in time.`, hint);
 }
 
-/** Whether the supervisor now starts membership as root, so that a restart gives it a login that the bus knows. */
-export function isRootExpected(runDir: string): boolean {
+/** Whether the supervisor now starts membership as another user, so that only a restart gives it a login. */
+export function isOtherUserExpected(runDir: string, { uid, gid }: Account): boolean {
   try {
-    return readNodeFile(runDir).users === undefined;
+    const expected = readNodeFile(runDir).users?.membership;
+    return expected?.uid !== uid || expected.gid !== gid;
   } catch {
     return false;
   }

@@ -77,9 +77,9 @@ async function previewAction(action: Action, request: FastifyRequest): Promise<A
   // Others than operators must not use up the few commands that may run.
   const user = operatorOf(request);
   if (user === null) return preview;
-  commands.assertBelowLimit();
+  commands.assertBelowLimit("operator");
   const issuer = issuerOf({ user, host: hostname(), via: "console", command: preview.command });
-  const { stdout } = await commands.run(dryRunArguments(action), issuer, "json");
+  const { stdout } = await commands.run(dryRunArguments(action), { by: issuer, role: "operator" }, "json");
   const planned = { ...preview, ...dryRunPreview(action.action, stdout) };
   return { ...planned, command: commandLineOf({ ...action, ...planned.limits }) };
 }
@@ -91,9 +91,9 @@ async function runAction(
 ): Promise<FastifyReply> {
   const { audit, commands } = request.server.backend;
   assertMayRun(request, action.action);
-  const { by } = callerOf(request);
+  const { by, role } = callerOf(request);
   const definition = action.action === "vm.define" ? (action.xml ?? null) : null;
-  commands.assertBelowLimit();
+  commands.assertBelowLimit(role);
   const command = commandLineOf(action);
   const message = `${by} gave a command in the console, from ${request.ip}: ${command}`;
   const given = { by, from: request.ip, command };
@@ -104,7 +104,7 @@ async function runAction(
     try {
       for (const args of commandsOf(action))
         if (result.exitCode === EXIT_CODES.ok)
-          result = await commands.run(args, issuer, format, onText, definition);
+          result = await commands.run(args, { by: issuer, role }, format, onText, definition);
     } catch (error) {
       const failure = new QuorateError(
         "TOOL_FAILED",

@@ -141,7 +141,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
     const { address, port } = status.witness;
     const good = status.endurance === null ? "" : `: ${status.endurance} until it does`;
     add("witness_away", `The witness (${address}) does not vote${good}.`, {
-      remedy: `Run on that computer: systemctl status quorate-witness. Check that no firewall blocks UDP port ${port}.`,
+      remedy: `Run on that computer: systemctl status quorate-witness. Check that no firewall blocks UDP port ${port}. If it was restored from a snapshot with older keys: quorate invite --witness`,
     });
   }
   found.push(...linksDown(snapshot, status));

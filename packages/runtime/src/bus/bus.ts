@@ -227,8 +227,7 @@ export class Bus {
     const schemas = schemasOf(service, verb);
     const reply = (message: Msg, answer: unknown) => {
       const { client } = this.#connection;
-      if (client !== undefined && message.reply !== undefined && message.reply !== "")
-        this.#send(client, message.reply, answer);
+      if (client !== undefined) this.#send(client, message.reply ?? "", answer);
     };
     const answer = async (message: Msg, body: unknown) => {
       try {
@@ -241,6 +240,8 @@ export class Bus {
     return this.#subscriptions.add(
       requestSubject(this.clusterName, this.nodeId, service, verb),
       (message) => {
+        // Some versions of nats-server send a message trace to any subject that a client names. It expects no answer.
+        if (message.reply === undefined || message.reply === "") return;
         const body = this.#read(message, schemas.request);
         if (body !== undefined) void answer(message, body.data);
         else reply(message, failureAnswer(invalidRequest(`${service} of node ${this.nodeId}`, verb)));

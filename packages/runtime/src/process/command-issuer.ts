@@ -6,7 +6,8 @@ import { issuerFromEnvironment, responsibleUser, processFacts } from "./issuer.t
 /** The commands whose arguments are secret. */
 const WITH_SECRETS = /^quorate (?:witness )?join$/;
 /** The program that `vm hold` runs may be given a disk's passphrase, and a refused setting may be a password. */
-const SECRET_OPTION = /((?:^|[,.])(?:data|passw(?:or)?d|key)=).*|("(?:data|password|key)"\s*:).*/s;
+const SECRET_OPTION =
+  /((?:^|[,.])(?:data|\w*(?:passw(?:or)?d|secret|community)|(?:api_?)?key)=).*|("(?:data|password|key)"\s*:).*/s;
 /** These options only locate the node, so they are left out of the recorded command. */
 const PATH_OPTIONS: readonly string[] = ["--run-dir", "--state-dir"];
 

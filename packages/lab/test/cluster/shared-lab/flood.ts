@@ -1,4 +1,4 @@
-/** Loads each listener of the master with ten times its limit, as a stranger and as a local user. */
+/** Loads each listener of the master with ten times its limit, as a stranger and as a local user, and takes its ports. */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,6 +11,9 @@ import type { ProductLab } from "../../product-lab.ts";
 
 const SECONDS = 30;
 const GROWTH_LIMIT_MB = 200;
+
+const LISTEN_AND_CONNECT = String.raw`$server = IO::Socket::INET->new(LocalAddr => $ARGV[0], Listen => 64, ReuseAddr => 1) or exit 1; print "listening\n";
+  IO::Socket::INET->new(PeerAddr => $ARGV[0], Timeout => 2) or exit 1; print "connected\n"`;
 
 export function describeFlood(bed: () => ProductLab): void {
   function flood(id: number | "client", targets: readonly string[]) {
@@ -87,5 +90,28 @@ export function describeFlood(bed: () => ProductLab): void {
     expect(mostMb - memoryBefore).toBeLessThan(GROWTH_LIMIT_MB);
     expect(await product.converged()).toMatchObject({ master, term: before.term, view: before.view });
     expect(await lapses()).toEqual(lapsesBefore);
+  });
+
+  it("lets no other user answer on a port that it has taken during a restart", async () => {
+    const product = bed();
+    const [id = 0] = (await product.converged()).slaves;
+    const address = product.lab.host(id).ports[0]?.address ?? "";
+    // The frozen supervisor restarts nothing, which leaves the ports free.
+    await product.lab.signalNamed(id, "supervisor", "SIGSTOP");
+    for (const name of ["journal", "nats-server"]) await product.lab.signalNamed(id, name, "SIGKILL");
+    const answers = (uid: number, endpoint: string) =>
+      product.shell(
+        id,
+        `setpriv --reuid=${uid} perl -MIO::Socket::INET -e '${LISTEN_AND_CONNECT}' ${endpoint} || echo silent`,
+      );
+    try {
+      for (const endpoint of ["127.0.0.1:7405", "127.0.0.1:7422", `${address}:5407`]) {
+        await expect.poll(() => answers(0, endpoint), { timeout: 20_000 }).toContain("connected");
+        expect(await answers(65_534, endpoint)).toBe("listening\nsilent\n");
+      }
+    } finally {
+      await product.lab.signalNamed(id, "supervisor", "SIGCONT");
+    }
+    await product.converged();
   });
 }

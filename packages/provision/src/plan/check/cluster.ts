@@ -180,6 +180,13 @@ function findDifferences(inspected: readonly InspectedHost[], fault: AddFinding,
   findConsoleCertificates(inspected, note);
   for (const { host, facts } of inspected) {
     if (facts.keys === first.facts.keys) continue;
+    // With their own keys, hosts use the shared certificate only for the console.
+    if (facts.certificates !== first.facts.certificates && haveOwnKeys(inspected.map(({ node }) => node))) {
+      const remedy =
+        "The master sends the newest one to each running host of this version. See: quorate keys";
+      note("KEY_INVALID", host, `has another console certificate than ${first.host}`, remedy);
+      continue;
+    }
     const remedy = `After a restart it cannot talk to the others. Give it the cluster's keys: quorate node add ${host}`;
     fault("KEY_INVALID", host, `has other keys than ${first.host}`, remedy);
   }

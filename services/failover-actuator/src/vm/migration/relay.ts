@@ -47,7 +47,9 @@ export function startSourceRelay(relay: MigrationRelay, port: number, account?: 
 function start(order: RelayOrder): Promise<Relay> {
   const source = join(import.meta.dirname, "relay-main.ts");
   const file = existsSync(source) ? source : join(import.meta.dirname, "migration-relay.js");
-  const [command, ...args] = [...NO_NEW_PRIVILEGES, process.execPath, "--no-warnings", file];
+  // All relays have one user, and SIGUSR1 would open Node's debugger to another of them.
+  const flags = ["--no-warnings", "--disable-sigusr1"];
+  const [command, ...args] = [...NO_NEW_PRIVILEGES, process.execPath, ...flags, file];
   const child = spawn(command, args, { env: toolEnvironment() });
   dropPriority(child.pid);
   let said = "";
