@@ -15,7 +15,7 @@ export async function manualPages(root: string, release: Release): Promise<Map<s
     "# DESCRIPTION",
     help.split("\n\n")[1] ?? "",
     "Called as `corolistener` it is `quorate nodes`, called as `corosync-quorumtool` it is `quorate quorum`.",
-    "The whole manual is in `/usr/share/doc/quorate/manual`; *install.md* is where to begin.",
+    "The whole manual is in `/usr/share/doc/quorate/manual`; *getting-started.md* is where to begin.",
     "# AT 3 A.M.",
     sectionOf(page("manual/troubleshoot.md"), "At 3 a.m."),
     "# COMMANDS",

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { REMEDIES } from "@quorate/queries";
 import { expect, it } from "vitest";
 
-it("the manual's troubleshooting tables give the remedy that status prints, for every code", () => {
-  const page = readFileSync(join(import.meta.dirname, "../../../docs/manual/troubleshoot.md"), "utf8");
+it("the reference of problems gives the remedy that status prints, for every code", () => {
+  const page = readFileSync(join(import.meta.dirname, "../../../docs/reference/problems.md"), "utf8");
   const documented = [...page.matchAll(/^\| (`[^|]+`) \| [^|]+ \| (.+) \|$/gm)].flatMap(
     ([, codes = "", remedy = ""]) =>
       codes

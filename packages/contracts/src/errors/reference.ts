@@ -118,7 +118,7 @@ export function errorsMarkdown(): string {
     'With `--json` the same goes to stdout as `{"error":{"code","message","hint"}}`. Logs carry `code` and `hint`. Scripts',
     "should look at the exit code, or at `code`; the sentences may change.",
     "",
-    "What is degraded while a node runs is not an error: [troubleshoot.md](../manual/troubleshoot.md) lists what `quorate status` may show.",
+    "What is degraded while a node runs is not an error: [problems.md](problems.md) lists what `quorate status` may show.",
     "",
     "## Exit codes",
     "",
