@@ -6,7 +6,7 @@ import { MOMENTS, recordedUntil } from "@quorate/queries/test/recorded-history";
 import { describe, expect, it } from "vitest";
 import { isWanted, type TimelineFilter } from "../src/timeline/filter.ts";
 import { type Incident, incidentsOf, incidentsOfVm, outcomesOf, stepsOf } from "@quorate/queries/incidents";
-import { summaryOf } from "../src/timeline/summary.ts";
+import { isRoutine, summaryOf } from "../src/timeline/summary.ts";
 
 const HOSTS = new HostNames([2, 4, 8].map((id) => ({ id, name: `h${id}` })));
 const PROBE = "tcp://10.0.0.1:22";
@@ -290,4 +290,27 @@ describe("an incident that is open when the master dies", () => {
       ["loss", 8, null],
     ]);
   });
+});
+
+it("a headline leaves out nft's own output", () => {
+  const message =
+    "nft failed: Error: No such file or directory\nadd element inet quorate_machines open\n  ^^^^^";
+  const [incident = expect.unreachable()] = incidentsOf([row(1000, 2, "TOOL_FAILED", { message })]);
+  expect(summaryOf(incident, HOSTS).title).toBe("h2: An nftables command failed");
+});
+
+it("the start of an unmanaged VM is routine, names its host, and is no part of another host's loss", () => {
+  const start = { ...ofVm(12_000, 8, "VM_FOREIGN", "plain"), message: "plain runs here." };
+  const [incident = expect.unreachable(), loss] = incidentsOf([...LOSS, start]);
+  expect([isRoutine(incident), summaryOf(incident, HOSTS).title]).toEqual([true, "h8: plain runs here"]);
+  expect(loss?.vms).toEqual(["db", "web"]);
+});
+
+it("the timeline and `quorate incident` count the same time until a VM was started", () => {
+  const rows = [...LOSS, ...RESTARTS].map((each) => ({ ...each, monoUs: each.wallMs * 1000 }));
+  const journal = (node: number) => ({ node, rows: rows.filter((each) => each.node === node) });
+  const [listed] = listedIncidents(journal(4), [journal(8)], 10);
+  expect(listed?.away.find(({ name }) => name === "db")?.ms).toBe(
+    timesOf(incidentsOf(rows)[0])?.["VMs started"],
+  );
 });

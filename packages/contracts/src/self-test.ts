@@ -9,6 +9,9 @@ const SelfTestResultSchema = z.object({
 });
 export type SelfTestResult = z.infer<typeof SelfTestResultSchema>;
 
+/** One `what` of a host's `lacks`. */
+export const REPLICATED_DISKS = "replicated disks";
+
 /** What `quorate self-test --json` prints. */
 export const SelfTestSchema = z.object({
   results: z.array(SelfTestResultSchema),

@@ -255,7 +255,8 @@ function applyDone(context: FailoverContext, operation: FailoverOperation, relea
     }
     case "relocate": {
       if (state.holding !== null) state.holding.relocated = true;
-      const message = "This node took over the master role from another node.";
+      // The marker does not show whether there was a master before.
+      const message = "This node took on the master role.";
       const reason: Reason = { code: "MOVED", message, facts: { term: step.term } };
       emitEvent(context, { name: "relocated", old: null, new: "moved here", reason });
       return;

@@ -155,11 +155,16 @@ function unheard(peer: PeerRecord, unheardUs: number): Verdict {
 }
 
 function unanswered(peer: PeerRecord): Verdict {
+  // A peer that returns is heard a moment before it acknowledges.
+  const what =
+    peer.state === "joined"
+      ? "has stopped acknowledging this node's heartbeats"
+      : "sends heartbeats, but does not acknowledge those of this node yet";
   return {
     state: "suspect",
     reason: {
       code: "answer-missing",
-      message: `Node ${peer.node} has stopped acknowledging this node's heartbeats.`,
+      message: `Node ${peer.node} ${what}.`,
       facts: { node: peer.node },
     },
   };

@@ -1,4 +1,11 @@
-import { memoized, type Network, type NodeId, type Reason, WITNESS_RING } from "@quorate/contracts";
+import {
+  memoized,
+  type Network,
+  type NodeId,
+  nodesText,
+  type Reason,
+  WITNESS_RING,
+} from "@quorate/contracts";
 import type { Observation, Observed } from "./heartbeat.ts";
 import { silenceSince } from "./failure-detector.ts";
 import { ageInRest } from "./short-heartbeats.ts";
@@ -87,11 +94,10 @@ function reasonOf(network: Network): Reason {
   const text = sidesText(network);
   if (text === null)
     return { code: "network-whole", message: `On ${device} all hosts reach each other.`, facts: { device } };
-  const groups = sides.map((side) => (side.length === 1 ? `node ${side[0]}` : `nodes ${side.join(" ")}`));
-  const rest = groups.slice(0, -1).join(", ");
+  const [first, ...others] = sides.map(nodesText);
   return {
     code: "network-parted",
-    message: `On ${device} ${rest} and ${groups.at(-1)} do not reach each other.`,
+    message: `On ${device} ${first} cannot reach ${others.join(", nor ")}.`,
     facts: { device, sides: text },
   };
 }

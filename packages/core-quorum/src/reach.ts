@@ -1,4 +1,4 @@
-import { type VoterState, largerPartition, type Network, type NodeId } from "@quorate/contracts";
+import { type VoterState, largerPartition, type Network, type NodeId, nodesText } from "@quorate/contracts";
 import type { QuorumState } from "./state.ts";
 
 /** A network of a cluster address on which other hosts are better placed than this one, and those hosts. */
@@ -18,6 +18,6 @@ export function apartFrom({ networks, durable }: QuorumState): Apart | null {
 
 export function notReached({ network, others }: Apart): VoterState["able"] {
   const { device, addresses } = network;
-  const message = `On ${device}, the network of ${addresses.join(" and ")}, nodes ${others.join(" ")} reach each other, but not this node.`;
+  const message = `On ${device}, the network of ${addresses.join(" and ")}, ${nodesText(others)} reach each other, but not this node.`;
   return { ok: false, code: "NOT_REACHED", message };
 }

@@ -1,4 +1,4 @@
-import type { NodeId, Problem, QuorumMessage } from "@quorate/contracts";
+import { type NodeId, nodesText, type Problem, type QuorumMessage } from "@quorate/contracts";
 import { freshPeer } from "./election.ts";
 import { mayPromise } from "./health.ts";
 import { isQuorum } from "./quorum.ts";
@@ -60,7 +60,7 @@ export function missingVotesProblem(state: QuorumState, nowUs: number): Problem 
       : spare === 0
         ? "no other host may fail"
         : `${spare} more host${spare === 1 ? "" : "s"} may fail`;
-  const who = refusing.length === 1 ? `Node ${refusing[0]} has` : `Nodes ${refusing.join(" ")} have`;
+  const who = `N${nodesText(refusing).slice(1)} ${refusing.length === 1 ? "has" : "have"}`;
   return {
     code: "VOTES_MISSING",
     message: `${who} no vote, because the disk cannot store it: ${cost} until that is repaired.`,

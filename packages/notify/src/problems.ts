@@ -1,7 +1,6 @@
 /** What `quorate status` says about this host's notifications. */
-import type { NodeId, Problem, QuorateError } from "@quorate/contracts";
+import { type NodeId, nodesText, type Problem, type QuorateError } from "@quorate/contracts";
 import { kindOf, type NotifyState, phasesFor } from "@quorate/core-notify";
-import { nodesText } from "@quorate/queries";
 
 /** `silent` lists the members that could send notifications, and have not been heard to for a while. */
 export function problemsOf(

@@ -63,7 +63,13 @@ export { fetchVmDetails, type VmDetails, VmDetailsSchema } from "./vm/details.ts
 export { type GroupLine, groupLines, isGroupMet, type ListedGroup, ListedGroupSchema } from "./vm/groups.ts";
 export { fetchVmHistory, type VmHistory, VmHistorySchema } from "./vm/history.ts";
 export { type DevicesAnswer, fetchDevices } from "./vm/devices.ts";
-export { DIFFER_AT_NEXT_START, diskProtection, nicAttachment, nicProtection } from "./vm/device-texts.ts";
+export {
+  DIFFER_AT_NEXT_START,
+  diskProtection,
+  nicAttachment,
+  nicProtection,
+  STORAGE_PROTECTIONS,
+} from "./vm/device-texts.ts";
 export { copyProblemOf } from "./vm/copy-problems.ts";
 export {
   differenceRemedy,
@@ -109,7 +115,7 @@ export { asJournal, type PeerLog, peerLogs, peerLog, type TimeSpan } from "./why
 export { logsSinceDowntime, withDowntimes } from "./why/spans.ts";
 export { outageText } from "./why/outages.ts";
 export { explain, type Explanation } from "./why/explain.ts";
-export { ago, clock, day, dayAndTime, duration, list, nodesText, withoutMillis } from "./why/phrases.ts";
+export { ago, clock, day, dayAndTime, duration, list, withoutMillis } from "./why/phrases.ts";
 export { inLocalTime } from "./why/phrases.ts";
 export { type Readable, readableFor } from "./why/readable.ts";
 export { vmNowText } from "./why/summary.ts";
@@ -153,4 +159,4 @@ export { healthText } from "./vm/health.ts";
 export { failbackText } from "./vm/failback-text.ts";
 export { openScreen, type RemoteScreen } from "./vm/screen.ts";
 export { fetchUnmanagedVms, type UnmanagedVms, UnmanagedVmsSchema } from "./vm/unmanaged.ts";
-export { type LeaseLapses, LeaseLapsesSchema, readLeaseLapses } from "./lease-lapses.ts";
+export { type LeaseLapses, LeaseLapsesSchema, isNetworkLapse, readLeaseLapses } from "./lease-lapses.ts";

@@ -9,15 +9,19 @@ const WEEK_MS = 7 * 86_400_000;
 const ROW_LIMIT = 20_000;
 const TOKENS_MS = [1000, 2000, 3000, 5000, 10_000, 20_000, 30_000];
 
+const LINK_DOWN = "its network link was down";
+const UNHEARD = "it did not hear enough other hosts";
+
 /** By the code of a decision at the time of the lapse. The first that is found counts. */
 const CAUSES: Readonly<Record<string, string>> = {
   HOST_WAS_SUSPENDED: "the whole host stalled",
+  CARRIER: LINK_DOWN,
   PROCESS_STARVED: "the host was short of CPU time",
   PROCESS_FROZEN: "Quorate was stopped or blocked in the kernel",
   PROCESS_BUSY: "Quorate was busy",
   BUS_AWAY: "its nats-server was down",
   STARTED: "a Quorate process was restarted",
-  silent: "it did not hear enough other hosts",
+  silent: UNHEARD,
 };
 
 export const LeaseLapsesSchema = z.object({
@@ -32,7 +36,7 @@ export const LeaseLapsesSchema = z.object({
       tokenMs: z.number(),
       /** False if VMs with the cluster's `relocate_after` ran on. Earlier versions omit it. */
       pausesVms: z.boolean().optional(),
-      /** Null if the gap was too long for any useful token. */
+      /** Null if the gap was too long for any useful token, or if the link was down. */
       avoidedByTokenMs: z.number().nullable(),
     }),
   ),
@@ -54,9 +58,15 @@ export async function readLeaseLapses(
   return { sinceMs: isWhole ? fromMs : (rows[0]?.wallMs ?? nowMs), lapses: lapsesIn(rows) };
 }
 
-type Row = Pick<JournalRow, "code" | "wallMs" | "facts">;
+type Row = Pick<JournalRow, "code" | "wallMs" | "facts" | "message">;
 
-export function lapsesIn(rows: readonly Row[]): LeaseLapses["lapses"] {
+/** Whether the remedy for a lapse lies in the network, and not in the token. */
+export function isNetworkLapse({ cause }: { cause: string }): boolean {
+  return cause === LINK_DOWN || cause === UNHEARD;
+}
+
+export function lapsesIn(all: readonly Row[]): LeaseLapses["lapses"] {
+  const rows = all.filter(({ code, message }) => code !== "CARRIER" || !message.endsWith("up."));
   return rows.flatMap(({ code, wallMs, facts }, index) => {
     if (code !== "LEASE_REGAINED") return [];
     const [gapMs, tokenMs] = [Number(facts["gapMs"]), Number(facts["tokenMs"])];
@@ -68,7 +78,8 @@ export function lapsesIn(rows: readonly Row[]): LeaseLapses["lapses"] {
     for (const step of [-1, 1]) for (let at = index; isNear(rows[at]); at += step) near.add(rows[at]?.code);
     const [, cause = "no quorum confirmed it in time"] =
       Object.entries(CAUSES).find(([each]) => near.has(each)) ?? [];
-    const avoiding = TOKENS_MS.find((each) => outlastedMs(each) >= gapMs + tokenMs);
+    const avoiding =
+      cause === LINK_DOWN ? null : TOKENS_MS.find((each) => outlastedMs(each) >= gapMs + tokenMs);
     const pausesVms = gapMs >= Number(facts["graceMs"] ?? 0) * (1 - CLOCK_RATE_ERROR);
     return { atMs, gapMs, cause, tokenMs, pausesVms, avoidedByTokenMs: avoiding ?? null };
   });

@@ -4,11 +4,14 @@ import { spanMs } from "@quorate/corosync-conf";
 const SHORTEST_MS = 1000;
 const LONGEST_MS = 7 * 86_400_000;
 
+/** What a bare number most likely means. A UPS gives its remaining time in seconds, and too long a guess outlasts it. */
+const LIKELY_UNITS = { "--for": "m", "--within": "s" };
+
 /** Parses a duration such as `30m`, `90 s` or `1h30m`, as used to disarm or drain. Throws QuorateError USAGE. */
-export function parseDuration(text: string, flag = "--for"): number {
+export function parseDuration(text: string, flag: keyof typeof LIKELY_UNITS = "--for"): number {
   const ms = spanMs(text.trim());
   if (ms !== null && ms >= SHORTEST_MS && ms <= LONGEST_MS) return ms;
-  const example = /^\s*\d{1,4}\s*$/.test(text) ? `${text.trim()}m` : "30m";
+  const example = /^\s*\d{1,4}\s*$/.test(text) ? `${text.trim()}${LIKELY_UNITS[flag]}` : "30m";
   throw new QuorateError(
     "USAGE",
     `${text} is not a time from 1 s to 7 d.`,

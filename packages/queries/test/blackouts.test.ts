@@ -119,7 +119,7 @@ describe("a blackout", () => {
       // Nothing is recorded within half an hour of that time.
       const { summary, away } = await whyOn(own, journals, WALL_MS + 4 * HOUR_MS, "11:30");
       expect(summary.cause).toContain("all hosts went down at about 11:00:00");
-      expect(away).toContainEqual({ what: "vm", name: "db", ms: HOUR_MS + 4001 });
+      expect(away).toContainEqual({ what: "vm", name: "db", ms: HOUR_MS + 4003 });
     }
   });
 

@@ -46,7 +46,7 @@ describe.each(NODES)("asked on node %i", (node) => {
 
   it("a restart is not explained by the harmless outage before it", async () => {
     const answer = await why("09:40:00", "vm3");
-    expect(answer.seconds).toEqual({ vm3: 10 });
+    expect(answer.seconds).toEqual({ vm3: 11 });
   });
 
   it.each([undefined, "vm1", "vm2", "vm3"])(

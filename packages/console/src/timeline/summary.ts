@@ -61,6 +61,7 @@ export const STAGE_TEXTS: Readonly<Record<Exclude<Stage, "waiting">, string>> = 
 
 /** Routine holds nothing that an administrator would ask about, such as a configuration that is committed again. */
 export function isRoutine(incident: Incident): boolean {
+  if (incident.rows.every(({ code }) => code === "VM_FOREIGN")) return true;
   return incident.kind === "routine" && !incident.rows.some((row) => isNews(row) || isAdmission(row));
 }
 
@@ -159,13 +160,16 @@ function vmHead({ first, rows }: Incident, hosts: HostNames): Head {
   const held = rows.findLast(({ code }) => code === "VM_RESTART_HELD" || code === "VM_CRASH_LOOP");
   const who = others.length === 0 ? vmOf(first) : `${others.length + 1} VMs`;
   const likewise = others.length === 0 ? "" : `, and ${plural(others.length, "more VM")} likewise`;
+  const sentence = sentenceOf(first, hosts);
+  // The message was written for the journal of one host.
+  const where = /\b(?:here|this (?:host|node))\b/i.test(sentence) ? `${hosts.of(first.node)}: ` : "";
   const shortened =
     first.code === "VM_PROBE_FAILED"
       ? `${who} failed ${others.length === 0 ? "its probe" : "their probes"}`
       : null;
   return {
     tone: isFault ? "warn" : isMove ? "busy" : "off",
-    title: isMove ? `Live migration of ${who}` : (shortened ?? `${sentenceOf(first, hosts)}${likewise}`),
+    title: isMove ? `Live migration of ${who}` : (shortened ?? `${where}${sentence}${likewise}`),
     more: [
       ...(typeof by === "string" && isMove ? [`Ordered by ${by}.`] : []),
       // The message says why the master moves a VM by itself.
@@ -191,10 +195,12 @@ function outcomeTexts(outcomes: readonly Outcome[], fromMs: number | null, hosts
   });
 }
 
-/** An order's message ends with the whole command, which the details show. */
+/** Leaves out what only the details show: a tool's own output, and the whole command with which an order ends. */
 function sentenceOf(row: JournalRow, hosts: HostNames): string {
   const { by } = row.facts;
   const text = messageOf(row, hosts)
+    .replace(/^nft failed: [^]*/, "An nftables command failed")
+    .replace(/\n[^]*/, "")
     .replace(/\.$/, "")
     .replace(/(?<=until )\d{4}-[\d-]+T[\d:.]+Z/, (time) => moment(Date.parse(time)));
   if (typeof by !== "string") return text;

@@ -186,7 +186,7 @@ export const FAILOVER_DECISIONS = {
   },
   MOVED: {
     weight: "notable",
-    rule: "A new master has taken over if the last master was another node.",
+    rule: "A master is new if the last master was another node, or if there was none.",
     otherwise: "If this node had been master before, this would have been a restart.",
   },
   PLAIN_RESTART: {

@@ -19,7 +19,7 @@ export const MEMBERSHIP_DECISIONS = {
   },
   "answer-missing": {
     weight: "detail",
-    rule: "A node is suspect when it is heard, but no longer reports that it hears this node.",
+    rule: "A node is suspect when it is heard, but does not report that it hears this node.",
     otherwise: "If it had confirmed one recent heartbeat of this node, it would not have become suspect.",
   },
   silent: {

@@ -18,6 +18,12 @@ const MENTION = new RegExp(
 /** Text in quotes is cited from a user or a tool. An apostrophe inside a word opens no quote. */
 const QUOTED = /"[^"\n]*"|(?<!\w)'[^'\n]*'(?!\w)/g;
 
+/** `node 2`, `nodes 2 and 4`, `nodes 2, 4 and 8` */
+export function nodesText(nodes: readonly (number | string)[]): string {
+  if (nodes.length < 2) return `node ${nodes.join("")}`;
+  return `nodes ${nodes.slice(0, -1).join(", ")} and ${nodes.at(-1)}`;
+}
+
 interface NamedNode {
   readonly id: number;
   readonly name?: string | null | undefined;

@@ -1,5 +1,5 @@
 /** Finds the kinds of storage that this host cannot use, before a VM depends on one. */
-import type { SelfTest } from "@quorate/contracts";
+import { REPLICATED_DISKS, type SelfTest } from "@quorate/contracts";
 import { createRealResources } from "../hypervisor/real-resources.ts";
 import { SYSTEM_URI } from "../hypervisor/virsh.ts";
 import { drbdLacks } from "../storage/replicated/survey.ts";
@@ -20,7 +20,7 @@ export async function findLacks(host: HostContext): Promise<SelfTest["lacks"]> {
   const lacks = [...verdicts].flatMap(([what, lack]) =>
     lack.has ? [] : { what, detail: `It lacks ${lack.what}. ${lack.remedy}` },
   );
-  for (const detail of await drbdLacks(host)) lacks.push({ what: "replicated disks", detail });
+  for (const detail of await drbdLacks(host)) lacks.push({ what: REPLICATED_DISKS, detail });
   if ((await runTool(host, ["sh", "-c", NFS_IS_DENIED])).exitCode === 0)
     lacks.push({ what: "NFS", detail: "SELinux denies it to VMs: setsebool -P virt_use_nfs on" });
   return lacks;

@@ -1,5 +1,6 @@
 /** Says what is known about a blackout, in the same words wherever it is reported. */
-import { clock, day, dayAndTime, list, nodesText, withoutMillis } from "../why/phrases.ts";
+import { nodesText } from "@quorate/contracts/host-names";
+import { clock, day, dayAndTime, list, withoutMillis } from "../why/phrases.ts";
 import { type Blackout, blackoutBeganMs, type DownHost } from "./blackouts.ts";
 import { TOGETHER_MS } from "./timing.ts";
 

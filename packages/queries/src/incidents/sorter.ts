@@ -247,7 +247,8 @@ export class Sorter {
     if (loss !== undefined) return loss;
     if (episode !== undefined && continuesEpisode(episode, row, hosts)) return episode.group;
     // A guest that boots without having been started has rebooted by itself, and no host pauses a VM for a backup.
-    const isOwn = row.code === "VM_BOOTING" || row.code === "VM_PAUSED";
+    // Nor does a host's failure start an unmanaged VM.
+    const isOwn = ["VM_BOOTING", "VM_PAUSED", "VM_FOREIGN"].includes(row.code);
     return hosts === undefined || isOwn ? this.#beginForVm(row) : hosts;
   }
 
@@ -330,6 +331,9 @@ function continues(progress: Progress, row: JournalRow, beginning: Beginning): b
     case "symptom":
       return isActive;
     case "start":
+      // A host that has started already was killed since, which has a cause of its own.
+      if (row.code === "node_start_after_kill" && kind === "start")
+        return !progress.group.rows.some((each) => isStart(each) && each.node === row.node);
       // A supervisor that was killed starts again without a boot.
       return kind === "start" || (kind === "fault" && isActive && row.code === "supervisor_restarted");
     case "command":

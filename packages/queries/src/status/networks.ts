@@ -1,8 +1,4 @@
-import type { Network, NodeId } from "@quorate/contracts";
-
-function nodesText(nodes: readonly NodeId[]): string {
-  return `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(" ")}`;
-}
+import { type Network, nodesText } from "@quorate/contracts";
 
 /** Describes which hosts cannot reach each other on the network. Returns null if no partition is known. */
 export function partitionText({ sides }: Network): string | null {

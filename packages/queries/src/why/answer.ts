@@ -1,4 +1,4 @@
-import { type ClusterConfig, type NodeId, QuorateError } from "@quorate/contracts";
+import { type ClusterConfig, type NodeId, nodesText, QuorateError } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { runningConfiguration } from "../configuration-file.ts";
 import { queryJournal } from "../journal-source.ts";
@@ -10,7 +10,7 @@ import { asJournal, type PeerLog, peerLogs, type TimeSpan } from "./peer-logs.ts
 import { choose } from "./choose.ts";
 import { type Explanation, explain } from "./explain.ts";
 import type { HostExplanation, LaterEvent, WhyJson } from "./schema.ts";
-import { ago, dayAndTime, nodesText } from "./phrases.ts";
+import { ago, dayAndTime } from "./phrases.ts";
 import { parseTarget, targetText } from "./target.ts";
 import { historyOf, type IncidentView } from "./journal.ts";
 import { type Readable, readableFor } from "./readable.ts";
@@ -28,6 +28,8 @@ export interface WhyAnswer extends Report {
   advice: string | null;
   /** The current problems from this host's status. They are only included when `why` is run without an argument. */
   wrongNow: string[];
+  /** Those of them that are lost rings. No incident begins with one, so the explained incident may be unrelated. */
+  lostRings: string[];
   notes: string[];
   tokenMs: number | null;
   readable: Readable;
@@ -78,8 +80,13 @@ export async function whyOf(
   const known = snapshot.machines?.value;
   const line = known == null ? undefined : linesOf(known).find((each) => each.vm === vm);
   const now = line === undefined ? clusterNowText(status, host) : vmNowText(line);
-  const wrongNow = about === undefined ? status.degraded.map(({ message }) => message) : [];
-  return { ...answer, summary: { ...answer.summary, now }, wrongNow };
+  const problems = about === undefined ? status.degraded : [];
+  return {
+    ...answer,
+    summary: { ...answer.summary, now },
+    wrongNow: problems.map(({ message }) => message),
+    lostRings: problems.flatMap(({ code, message }) => (code === "link_down" ? message : [])),
+  };
 }
 
 export async function whyFrom(source: WhySource, about: string | undefined): Promise<WhyAnswer> {
@@ -104,6 +111,7 @@ export async function whyFrom(source: WhySource, about: string | undefined): Pro
     subject: { vm: view.vm?.name ?? null, host: target.kind === "node" ? target.node : affected },
     advice: advise(explanation, accounts, tokenMs),
     wrongNow: [],
+    lostRings: [],
     notes: [...incomplete(rows, problem, nowMs), ...unreachableNotes(logs, accounts)],
     tokenMs,
     readable: readableFor(

@@ -77,11 +77,14 @@ function seriousBefore(newest: RatedView, candidates: readonly RatedView[]): Rat
   return severity >= INCIDENT_FROM && !isStart && isRecent ? view : null;
 }
 
-/** A host's boot after a power cut is the end of an incident. The other hosts recorded what the power cut did. */
+/** A host's start after a power cut or a kill is the end of an incident. The other hosts recorded what that did. */
 export function lossBefore(view: IncidentView, views: Views, history: History): IncidentView | null {
   const { rows, headline, incident } = view;
   if (incident?.returnsFrom == null || roleAfter(headline) === "master") return null;
-  const loss = uncleanBootOf(rows, headline) === undefined ? null : history.incidentOf(incident.returnsFrom);
+  const isUnclean =
+    uncleanBootOf(rows, headline) !== undefined ||
+    incident.rows.some(({ code }) => code === "node_start_after_kill");
+  const loss = isUnclean ? history.incidentOf(incident.returnsFrom) : null;
   return loss === null ? null : views.of(loss, loss.rows, () => true);
 }
 

@@ -80,9 +80,10 @@ export function outagesSince(lostMs: number, rows: readonly JournalRow[]): Outag
   const vms = [...Map.groupBy(rows, vmOf)].flatMap(([name, own]): Outage[] => {
     const start = own.findLast(({ code }) => code === "VM_STARTED");
     if (name === null || start === undefined) return [];
-    const ready = readyAfter(start, own.slice(own.indexOf(start) + 1));
+    const later = own.slice(own.indexOf(start) + 1);
+    const ready = readyAfter(start, later);
     const readyMs = ready === undefined ? {} : { readyMs: ready.wallMs - lostMs };
-    return [{ what: "vm", name, ms: start.wallMs - lostMs, ...readyMs }];
+    return [{ what: "vm", name, ms: runningAfter(start, later).wallMs - lostMs, ...readyMs }];
   });
   return [...of("address", "failover.gate_opened"), ...of("service", "failover.service_ready"), ...vms];
 }
@@ -170,7 +171,7 @@ function vmOutages(
       {
         what: "vm",
         name,
-        ms: back.wallMs - lostMs,
+        ms: runningAfter(back, incident.slice(end + 1)).wallMs - lostMs,
         ...(back.code === "VM_STARTED" ? {} : { resumed: true }),
         ...(ready === undefined ? {} : { readyMs: ready.wallMs - lostMs }),
       },
@@ -199,6 +200,13 @@ function servedUntilMs(
   );
   // A frozen host records the end late.
   return isCutOff ? null : Math.min(end.wallMs, start.wallMs + 1000 * (numberFact(start, "seconds") ?? 0));
+}
+
+/** A start is recorded before libvirt is asked. The VM runs only when its gates are open, which the console counts too. */
+function runningAfter(back: JournalRow, later: readonly JournalRow[]): JournalRow {
+  if (back.code !== "VM_STARTED") return back;
+  const next = later.find(({ code }) => code === "VM_REACHABLE" || code === "VM_STARTED");
+  return next?.code === "VM_REACHABLE" && next.node === back.node ? next : back;
 }
 
 /** Returns when the guest of this start became ready, unless it was started again before. */

@@ -1,8 +1,8 @@
-import type { NodeId } from "@quorate/contracts";
+import { type NodeId, nodesText } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { numberFact, peerOf, textFact } from "../incidents/rows.ts";
 import { type Cause, lower, NOTICED_LATE_US } from "./cause.ts";
-import { clock, nodesText } from "./phrases.ts";
+import { clock } from "./phrases.ts";
 import { isSameBoot } from "./rows.ts";
 
 const PEER_ORDER: readonly string[] = ["failed", "left", "one-way", "suspect"];

@@ -52,11 +52,6 @@ export function duration(durationMs: number): string {
   return `${Math.floor(s / 3600)} h ${Math.floor((s % 3600) / 60)} min`;
 }
 
-/** `node 2`, `nodes 2 and 4` */
-export function nodesText(nodes: readonly (number | string)[]): string {
-  return `${nodes.length > 1 ? "nodes" : "node"} ${list(nodes.map(String))}`;
-}
-
 /** Capitalises the first word, unless it may be the name of a VM, a process or an interface. */
 export function capitalised(clause: string): string {
   return clause.replace(/^(?:node|an?|all|another|at|on|the|somebody) /, (word) =>

@@ -1,4 +1,5 @@
 /** Explains a chosen incident. `quorate why` and `quorate incident` both say what this returns. */
+import { nodesText } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { blackoutText, isSimultaneous, vmNames } from "../incidents/blackout-text.ts";
 import type { Blackout } from "../incidents/blackouts.ts";
@@ -11,7 +12,7 @@ import { withCommonOutage } from "./common-outage.ts";
 import { type Explanation, explain } from "./explain.ts";
 import type { IncidentView } from "./journal.ts";
 import { outagesIn, outagesSince, outageText } from "./outages.ts";
-import { capitalised, clock, day, dayAndTime, nodeNamed, nodesText, withoutMillis } from "./phrases.ts";
+import { capitalised, clock, day, dayAndTime, nodeNamed, withoutMillis } from "./phrases.ts";
 import type { Extent, HostExplanation, Outage, Summary } from "./schema.ts";
 import { type Dating, summaryOf, timeText } from "./summary.ts";
 

@@ -1,6 +1,6 @@
 import { type NodeId, type ReasonCode, type Role, splitVmNames } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { durationUs, isRemoval, peerOf, textFact } from "../incidents/rows.ts";
+import { durationUs, isPeerState, isRemoval, peerOf, textFact } from "../incidents/rows.ts";
 import { CAUSE_MS } from "../incidents/timing.ts";
 
 export const CAUSE_US = CAUSE_MS * 1000;
@@ -31,7 +31,7 @@ export function isSameBoot(left: JournalRow, right: JournalRow): boolean {
 
 /**
  * Returns the rows from `beforeUs` before `row` to `afterUs` after it, within the same boot. An earlier row's window is
- * widened by its duration.
+ * widened by its duration. A stall that was going on at `row` is included too, because it is recorded only at its end.
  */
 export function around(
   rows: readonly JournalRow[],
@@ -42,7 +42,7 @@ export function around(
   return rows.filter((other) => {
     if (!isSameBoot(other, row)) return false;
     const distanceUs = other.monoUs - row.monoUs;
-    if (distanceUs > afterUs) return false;
+    if (distanceUs > afterUs) return !isPeerState(other) && distanceUs <= durationUs(other);
     return distanceUs >= -beforeUs || (distanceUs < 0 && distanceUs + durationUs(other) >= -beforeUs);
   });
 }

@@ -32,7 +32,10 @@ export function summaryOf(facts: IncidentFacts, dating: Dating): Summary {
   const at = timeText(explanation.decision.wallMs, dating);
   const [cause, effect] = explanation.isRootCause
     ? [`${at}${explanation.event}.`, consequencesText(facts)]
-    : [`${rootCauseText(explanation, accounts) ?? "The journals do not show it"}.`, effectText(facts, at)];
+    : [
+        `${rootCauseText(explanation, accounts) ?? "The journals do not show the cause"}.`,
+        effectText(facts, at),
+      ];
   return { cause: capitalised(withoutMillis(cause)), effect: capitalised(withoutMillis(effect)), now: null };
 }
 

@@ -1,4 +1,5 @@
 /** Runs the self-test on hosts that are about to join: before any change if they have Quorate, or else once it is installed. */
+import { REPLICATED_DISKS } from "@quorate/contracts";
 import {
   type Finding,
   type HostFacts,
@@ -43,7 +44,9 @@ export async function installAndTest(
 
 async function test(shell: HostShell, printLine: Print): Promise<Finding[]> {
   const { findings, lacks } = await selfTestOn(shell);
-  if (lacks.length > 0)
-    printLine(`${shell.name}: cannot use ${lacks.join(", ")}; quorate self-test says why`);
+  // Every stock host lacks DRBD's tools, and `vm replicate` says so to those who want them.
+  const unusual = lacks.filter((what) => what !== REPLICATED_DISKS);
+  if (unusual.length > 0)
+    printLine(`${shell.name}: cannot use ${unusual.join(", ")}; quorate self-test says why`);
   return findings;
 }

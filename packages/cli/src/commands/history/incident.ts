@@ -6,7 +6,6 @@ import {
   clock,
   day,
   hostVersions,
-  nodesText,
   type ListedIncident,
   listedIncidents,
   locateNode,
@@ -23,7 +22,13 @@ import {
   type WhyAnswer,
   whyOf,
 } from "@quorate/queries";
-import { type Decision, type DecisionWeight, decisionWeight, type NodeId } from "@quorate/contracts";
+import {
+  nodesText,
+  type Decision,
+  type DecisionWeight,
+  decisionWeight,
+  type NodeId,
+} from "@quorate/contracts";
 import { QUORATE_VERSION } from "@quorate/runtime";
 import { writeBundle } from "../../incident/bundle.ts";
 import { type IncidentPage, type PageFormat, renderPage } from "../../incident/page.ts";

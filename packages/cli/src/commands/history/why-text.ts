@@ -9,9 +9,11 @@ const DETAIL_INDENT = 11;
 
 /** Formats the output of `quorate why`: cause, effect and current state. With `verbose`, the evidence follows. */
 export function explanationText(answer: WhyAnswer, colors: Colors, verbose: boolean): string {
-  const { summary, later, advice, notes, readable } = answer;
+  const { summary, later, advice, lostRings, notes, readable } = answer;
   const line = (name: string, text: string) => field(`${name}:`, readable.text(text), SUMMARY_INDENT);
   const lines = [
+    ...lostRings.flatMap((problem) => line("Fault", problem)),
+    ...(lostRings.length === 0 ? [] : ["", "The last incident, which may have nothing to do with that:"]),
     ...line("Cause", summary.cause),
     ...line("Effect", summary.effect),
     ...(summary.now === null ? [] : line("Now", summary.now)),

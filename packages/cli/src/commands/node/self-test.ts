@@ -10,7 +10,9 @@ export function selfTest(): CommandResult {
       [outcome, test, detail],
       ...(remedy === undefined ? [] : [["", "", `what to do: ${remedy}`]]),
     ]),
-    ...json.lacks.map(({ what, detail }) => ["unavailable", what, detail]),
+    ...[...Map.groupBy(json.lacks, ({ what }) => what)].flatMap(([what, lacks]) =>
+      lacks.map(({ detail }, index) => (index === 0 ? ["optional", what, detail] : ["", "", detail])),
+    ),
   ];
   const hasFailed = json.results.some(({ outcome }) => outcome === "failed");
   return { json, text: printable(formatTable(rows)), exit: hasFailed ? EXIT_CODES.error : EXIT_CODES.ok };
