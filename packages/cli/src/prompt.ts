@@ -5,13 +5,17 @@ import type { Output } from "./output.ts";
 /** Shows a prompt and returns what the user typed. */
 export type Prompt = (prompt: string) => Promise<string>;
 
+export function canAsk(output: Output): boolean {
+  return output.isTerminal && process.stdin.isTTY;
+}
+
 /**
  * Prompts on the terminal. The result throws QuorateError USAGE without a terminal, so that no answer never counts as
  * yes. `hint` says how this command is confirmed without one.
  */
 export function terminalPrompt(output: Output, hint = "Run it in a terminal, or add --yes."): Prompt {
   return async (prompt) => {
-    if (!output.isTerminal || !process.stdin.isTTY) {
+    if (!canAsk(output)) {
       throw new QuorateError("USAGE", "This needs a confirmation, and there is no terminal to ask on.", hint);
     }
     // Only the last line is the question. The lines before it go through `output`, which may name hosts in them.

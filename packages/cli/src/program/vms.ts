@@ -18,6 +18,7 @@ import { withToleranceWarning } from "../commands/vm/tolerance-warning.ts";
 import { showUri } from "../commands/vm/libvirt-uri.ts";
 import { openSerialConsole } from "../commands/vm/serial-console.ts";
 import type { NamingOutput } from "../naming-output.ts";
+import { canAsk, confirm } from "../prompt.ts";
 import { addReplication } from "./replication.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 import { addPolicy } from "./rules.ts";
@@ -97,9 +98,18 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
     .option("--local", "without ssh if the VM runs on this host");
   setAction(locating, (options) => showUri(options, locating.args[0] ?? "", locating.opts()));
   const forgetting = withNodeOptions(vm.command("forget"), "act")
-    .description("shut a VM down and stop managing it")
-    .argument("<name>");
-  setAction(forgetting, (options) => forgetVm(options, forgetting.args[0] ?? ""));
+    .summary("shut a VM down and stop managing it")
+    .description("shut a VM down and stop managing it; `quorate vm release` leaves it running")
+    .argument("<name>")
+    .option("--yes", "do not ask for confirmation at a terminal");
+  setAction(forgetting, (options) =>
+    forgetVm(options, forgetting.args[0] ?? "", async (plan, declined) => {
+      // Released versions never asked, so scripts give no --yes.
+      const isScript = options.json === true || !canAsk(output);
+      if (!isScript && forgetting.opts<{ yes?: boolean }>().yes !== true)
+        await confirm(output, {}, plan, declined);
+    }),
+  );
   const releasing = withNodeOptions(vm.command("release"), "act")
     .summary("hand VMs back to libvirt, without a restart")
     .description("stop managing VMs, and leave them to the libvirt of their hosts; running ones run on")

@@ -140,10 +140,9 @@ memory       96 MiB
 vcpus        1
 relocatable  yes
 disk         vda: nbd://10.0.9.1/web
-             a failed host's access ends with its lease
 nic          52:54:00:00:00:01 on bridge vmbr0
-             a failed host's access ends with its lease
-instance     on node 2, running, placement 3.100
+fencing      a failed host's access ends with its lease
+instance     on node 2, running
 `,
     );
     expect((await quorate("vm", "show", "db")).out).toContain(`waits        ${WAITS}`);

@@ -1,6 +1,7 @@
 import { QuorateError } from "@quorate/contracts";
 import {
   CONFIG_REFERENCE,
+  durationText,
   type KeyChanges,
   nearestWord,
   setMachinesKeys,
@@ -15,10 +16,7 @@ const ROWS = CONFIG_REFERENCE.filter(({ section }) => section === "machines");
 /** `quorate config set`: changes keys of the section `machines`, all in one version. */
 export async function setKeys(paths: NodeDirs, typed: readonly string[]): Promise<CommandResult> {
   const changes = changesOf(typed);
-  const settings = Object.entries(changes).map(
-    ([key, value]) => `machines.${key} to ${value ?? "its default"}`,
-  );
-  const message = `The operator set ${settings.join(", ")}.`;
+  const message = `The operator set ${settingsText(changes)}.`;
   const committed = await changeRules(paths, { code: "operator_set", message }, (document) =>
     setMachinesKeys(document, changes),
   );
@@ -31,6 +29,15 @@ export async function setKeys(paths: NodeDirs, typed: readonly string[]): Promis
     json: { machines: changes, changed, version, warnings },
     text: `${[...warnings, outcome].join("\n")}\n`,
   };
+}
+
+/** The file has durations as bare milliseconds, so they get a unit here. */
+export function settingsText(changes: KeyChanges): string {
+  const settings = Object.entries(changes).map(([key, value]) => {
+    const isDuration = value !== null && rowOf(key).type.kind === "duration";
+    return `machines.${key} to ${isDuration ? durationText(Number(value)) : (value ?? "its default")}`;
+  });
+  return settings.join(", ");
 }
 
 /** Reads `KEY=VALUE…`, or a single `KEY VALUE`. Throws QuorateError USAGE. */

@@ -3,6 +3,7 @@ import { removeVmRules, vmsWithSection } from "@quorate/corosync-conf";
 import { fetchNamedVms, type NodeDirs, vmLines, groupLines } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { configurationInForce } from "../config/change.ts";
+import { linesText } from "../replication/dialogue.ts";
 import { forgetRecord, vmNamed, withVms } from "../vm/vms.ts";
 import { changeRules } from "./change-rules.ts";
 import { someNames } from "./rule-rows.ts";
@@ -10,14 +11,22 @@ import { someNames } from "./rule-rows.ts";
 /**
  * Forgets a VM, and then removes its section, whose probe could get the next VM of that name restarted. Groups and the
  * `after` of other VMs are their rules too, so they stay. Repeating the command finishes an interrupted one.
+ * `confirm` is called before a shutdown, and throws to prevent it.
  */
-export async function forgetVm(paths: NodeDirs, name: string): Promise<CommandResult> {
-  const { vms, document, config } = await withVms(paths, async (bus, { nodeId }) => {
+export async function forgetVm(
+  paths: NodeDirs,
+  name: string,
+  confirm: (plan: string, declined: string) => Promise<void>,
+): Promise<CommandResult> {
+  const { lines, document, config } = await withVms(paths, async (bus, { nodeId }) => {
     const { own, master } = await fetchNamedVms(bus, nodeId, [name]);
-    return { vms: vmLines(own, master).map(({ vm }) => vm), ...(await configurationInForce(bus, nodeId)) };
+    return { lines: vmLines(own, master), ...(await configurationInForce(bus, nodeId)) };
   });
+  const vms = lines.map(({ vm }) => vm);
   const declared = vmsWithSection(document);
   const vm = vmNamed([...vms, ...declared], name);
+  if (lines.some((line) => line.vm === vm && line.state !== "stopped"))
+    await confirm(shutdownPlan(vm), `Nothing was done to ${vm}.`);
   const { json, text } = vms.includes(vm)
     ? await forgetRecord(paths, vm)
     : { json: { vm, node: null, wanted: "undefined" }, text: `Quorate manages no VM ${vm}.\n` };
@@ -36,6 +45,13 @@ export async function forgetVm(paths: NodeDirs, name: string): Promise<CommandRe
     json: { ...json, ...(hasRules ? { rulesRemoved: true } : {}) },
     text: text + notes.map((note) => (note === false ? "" : `${note}\n`)).join(""),
   };
+}
+
+function shutdownPlan(vm: string): string {
+  return linesText([
+    `${vm} will be shut down, and Quorate will forget its definition. Its disks are kept.`,
+    `To leave it running and hand it back to libvirt instead: quorate vm release ${quotedForShell(vm)}`,
+  ]);
 }
 
 async function removeRules(paths: NodeDirs, vm: string): Promise<void> {

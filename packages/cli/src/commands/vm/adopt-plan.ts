@@ -7,7 +7,16 @@ import {
   UNGATED_PROCESS_NOTE,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { ASK_LIMIT_MS, fetchVmKnowledge, lackText, parseConfiguration, unlessVmsOff } from "@quorate/queries";
+import {
+  ASK_LIMIT_MS,
+  fetchVmKnowledge,
+  type KnownVms,
+  lackText,
+  linesOf,
+  parseConfiguration,
+  unlessVmsOff,
+  type VmKnowledge,
+} from "@quorate/queries";
 import type { Answer, Bus } from "@quorate/runtime";
 import { RECONNECTING, retryTransient } from "../../retry.ts";
 import { unmetNeeds } from "./unmet-needs.ts";
@@ -18,10 +27,12 @@ type Domain = Discovery["domains"][number];
 
 /**
  * The plan for one VM. `take`: it is off and is adopted as it is. `move`: it is live-migrated to another host. `stay`:
- * it cannot be adopted, or with `awaitsReports` not before all hosts have reported to the master.
+ * it cannot be adopted, or with `awaitsReports` not before all hosts have reported to the master. `done`: it is
+ * managed already.
  */
 export type Step = { readonly vm: string; readonly domain: Domain | null } & (
   | { readonly kind: "take" }
+  | { readonly kind: "done" }
   | { readonly kind: "move"; readonly to: NodeId }
   | { readonly kind: "stay"; readonly why: string; readonly hint: string; readonly awaitsReports?: boolean }
 );
@@ -69,7 +80,8 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
   for (const vm of begun.keys()) domains.set(vm, null);
   const wanted = names.length > 0 ? [...new Set(names)] : [...domains.keys()].sort();
   const steps: Step[] = [];
-  const { own } = await fetchVmKnowledge(bus, nodeId);
+  const known = await fetchVmKnowledge(bus, nodeId);
+  const { own } = known;
   const processorOf = (node: NodeId) =>
     own.reports.find((report) => report.node === node)?.processor ?? {
       name: found.get(node)?.processor ?? "",
@@ -82,7 +94,11 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
   );
   for (const vm of wanted) {
     const domain = domains.get(vm);
-    if (domain === undefined) throw unknownVmError(nodeId, vm);
+    if (domain === undefined) {
+      requireAdopted(known, nodeId, vm);
+      steps.push({ vm, domain: null, kind: "done" });
+      continue;
+    }
     const needs = domain === null ? begun.get(vm) : vmOf(domain);
     const stays = domain === null ? null : whyNotAdoptable(domain);
     if (stays !== null) steps.push({ vm, domain, kind: "stay", ...stays });
@@ -138,11 +154,16 @@ function restartCommands(vm: string): string {
   return `virsh shutdown ${quotedForShell(vm)}, then: quorate vm define --domain ${quotedForShell(vm)}`;
 }
 
-function unknownVmError(node: NodeId, vm: string): QuorateError {
-  return new QuorateError(
+/** Throws QuorateError MACHINE_UNKNOWN unless the VM is managed, and no host has its adoption left to finish. */
+function requireAdopted(known: VmKnowledge, node: NodeId, vm: string): void {
+  const isUnfinished = (known.master ?? known.own).reports.some(({ records }) =>
+    records.some((record) => record.vm === vm && isHalfAdopted(record)),
+  );
+  if (!isUnfinished && linesOf(known).some((line) => line.vm === vm)) return;
+  throw new QuorateError(
     "MACHINE_UNKNOWN",
     `The libvirt of node ${node} has no VM ${vm} that Quorate does not manage yet.`,
-    "Run this on the VM's host, unless `quorate vm list` shows it as managed. To find it: quorate vm discover --node NODE",
+    "Run this on the VM's host. To find it: quorate vm discover --node NODE",
   );
 }
 
@@ -192,11 +213,18 @@ async function halfAdopted(bus: Bus, nodeId: NodeId): Promise<Map<string, VmNeed
   const records = own.report?.records ?? [];
   return new Map(
     records.flatMap((record): [string, VmNeeds][] => {
-      const isOutside = record.started?.given?.includes(UNGATED_PROCESS_NOTE) === true;
-      if (!isOutside || record.released !== null || record.wanted !== "running") return [];
+      if (!isHalfAdopted(record)) return [];
       return [[record.vm, { memoryMib: record.memoryMib, vcpus: record.vcpus, storages: record.storages }]];
     }),
   );
+}
+
+function isHalfAdopted({
+  started,
+  released,
+  wanted,
+}: KnownVms["reports"][number]["records"][number]): boolean {
+  return started?.given?.includes(UNGATED_PROCESS_NOTE) === true && released === null && wanted === "running";
 }
 
 async function planArrival(

@@ -52,10 +52,12 @@ export async function adoptVms(
     }
     print(steps.map(lineOf).join(""));
     const left = steps.flatMap((step) => (step.kind === "stay" ? [skippedEntry(step)] : []));
-    const open = steps.filter(({ kind }) => kind !== "stay");
+    const open = steps.filter(({ kind }) => kind === "take" || kind === "move");
+    const done = steps.flatMap(({ kind, vm }) => (kind === "done" ? vm : []));
+    const unchanged = done.length === 0 ? {} : { unchanged: done };
     if (options.dryRun === true) {
       const planned = open.map((step) => ({ vm: step.vm, to: step.kind === "move" ? step.to : nodeId }));
-      return { json: { node: nodeId, planned, left }, text: "Nothing was done (--dry-run).\n" };
+      return { json: { node: nodeId, planned, left, ...unchanged }, text: "Nothing was done (--dry-run).\n" };
     }
     if (open.length > 0 && options.yes !== true) await confirm(output);
     const adopted: { vm: string; node: NodeId; tookMs: number }[] = [];
@@ -81,9 +83,9 @@ export async function adoptVms(
       }
     }
     if (left.length > 0 && nodeId !== here.nodeId) print(`The commands above are for node ${nodeId}.\n`);
-    const text = summaryOf(adopted.length, left);
+    const text = summaryOf(adopted.length + done.length, left);
     return {
-      json: { node: nodeId, adopted, left },
+      json: { node: nodeId, adopted, left, ...unchanged },
       text,
       exit: left.length === 0 ? EXIT_CODES.ok : EXIT_CODES.error,
     };
@@ -102,6 +104,7 @@ function skippedEntry({ vm, why, hint, domain }: Step & { kind: "stay" }): LeftV
 
 function lineOf(step: Step): string {
   if (step.kind === "move") return `${step.vm}: running; live-migrates to node ${step.to}\n`;
+  if (step.kind === "done") return `${step.vm}: is managed by Quorate already\n`;
   if (step.kind === "take") return `${step.vm}: off; is taken over as it is\n`;
   return `${step.vm}: is left alone: ${step.why}\n  what to do: ${step.hint}\n`;
 }

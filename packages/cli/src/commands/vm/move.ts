@@ -45,6 +45,12 @@ export async function moveVm(
     const lines = vmLines(known.own, known.master);
     const { vm, node: from } = lineOf(lines, name);
     refuseWithoutHost(lineOf(lines, name), known.master);
+    // Without a master, the last reports may be out of date.
+    if (known.master !== null && runsOn(lineOf(lines, name), to))
+      return {
+        json: { vm, node: to, tookMs: 0, changed: false },
+        text: `${vm} runs on node ${to} already.\n`,
+      };
     const began = performance.now();
     let asked = await masterOf(bus, nodeId);
     if (bandwidth !== undefined)
@@ -67,7 +73,7 @@ export async function moveVm(
       const line = lineOf(vmLines(own, master), vm);
       const entry = master?.table.find((each) => each.vm === vm);
       const nowMs = performance.now();
-      if (line.node === to && line.movingTo === null && ["running", "suspended"].includes(line.state)) {
+      if (runsOn(line, to)) {
         const tookMs = Math.round(nowMs - began);
         return {
           json: { vm, node: to, tookMs, ...(warnings.length === 0 ? {} : { warnings }) },
@@ -114,6 +120,10 @@ export async function moveVm(
     }
     throw new QuorateError("REQUEST_TIMEOUT", `${vm} is not on node ${to} yet.`, show);
   });
+}
+
+function runsOn({ node, movingTo, state }: VmLine, host: NodeId): boolean {
+  return node === host && movingTo === null && ["running", "suspended"].includes(state);
 }
 
 /** The migration goes on while this node's processes are replaced, so the command keeps following it. */

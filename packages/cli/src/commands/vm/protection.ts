@@ -7,10 +7,11 @@ import {
   type NodeDirs,
   unprotectedOf,
 } from "@quorate/queries";
-import { isOutcomeUnknown, type NodeId, QuorateError } from "@quorate/contracts";
+import { isOutcomeUnknown, type NodeId, nodesText, QuorateError } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { type Bus, issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
+import { awayHosts } from "./away-hosts.ts";
 import { lineOf, withVms } from "./vms.ts";
 
 /** A host abandons the request after 10 s. */
@@ -80,10 +81,10 @@ export async function protectVms(
  * out.
  */
 async function requireAllHosts(bus: Bus, nodeId: NodeId): Promise<void> {
-  const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
-  const away = quorum.fences.map(({ node }) => node).filter((node) => node !== quorum.witness);
-  if (quorum.leader !== null && away.length === 0) return;
-  const what = away.length === 0 ? "there is no master" : `node ${away.join(", node ")} is away`;
+  const away = await awayHosts(bus, nodeId);
+  if (away?.length === 0) return;
+  const what =
+    away === null ? "there is no master" : `${nodesText(away)} ${away.length === 1 ? "is" : "are"} away`;
   throw new QuorateError(
     "MACHINE_BUSY",
     `Every host has to store that a VM is unprotected, and ${what}.`,

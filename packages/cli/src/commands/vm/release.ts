@@ -1,19 +1,13 @@
 /** `quorate vm release`: hands VMs back to the libvirt of their hosts. Repeating it completes an interrupted one. */
 import { isOutcomeUnknown, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import {
-  ASK_LIMIT_MS,
-  fetchVmKnowledge,
-  linesOf,
-  type NodeDirs,
-  releasedOf,
-  type VmLine,
-} from "@quorate/queries";
+import { fetchVmKnowledge, linesOf, type NodeDirs, releasedOf, type VmLine } from "@quorate/queries";
 import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { type Dialogue, fetchLines, lineIn, REPLICATION_LIMIT_MS } from "../replication/dialogue.ts";
 import { copyLines, requestEnding } from "../replication/unreplicate.ts";
 import { someNames } from "../rules/rule-rows.ts";
+import { awayHosts } from "./away-hosts.ts";
 import { asFailure, stoppedAt } from "./outcomes.ts";
 import { protectVms } from "./protection.ts";
 import { dependencyNotes } from "./release-notes.ts";
@@ -82,11 +76,10 @@ async function choose(
 
 /** A request to a host that has just died would wait for its whole timeout. */
 async function requireHosts({ bus, nodeId }: Dialogue, chosen: readonly Chosen[], isUndo: boolean) {
-  const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
   const needsAll = !isUndo && chosen.some(({ line }) => line?.wanted === "running" && !line.unprotected);
-  for (const { node } of quorum.fences) {
+  for (const node of (await awayHosts(bus, nodeId)) ?? []) {
     const own = chosen.find((each) => each.node === node);
-    if (node === quorum.witness || (own === undefined && !needsAll)) continue;
+    if (own === undefined && !needsAll) continue;
     const why = own === undefined ? "releasing a running VM needs all hosts" : `${own.vm} is there`;
     const message = `Node ${node} is away, and ${why}. Nothing was changed.`;
     throw new QuorateError("MACHINE_BUSY", message, "Bring it back first. See: quorate status");

@@ -129,9 +129,9 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
       ...diskRows(line),
       ...(line.pending === true ? [["command", pendingNote(line)] as [string, string]] : []),
       ...line.troubles.map((failure): [string, string] => ["trouble", failure]),
-      ...instances.map(({ node, state, placement }): [string, string] => [
+      ...instances.map(({ node, state }): [string, string] => [
         "instance",
-        `on node ${node}, ${stateText(state)}, placement ${placement === null ? "unknown" : `${placement.term}.${placement.number}`}`,
+        `on node ${node}, ${stateText(state)}`,
       ]),
     ];
     const width = Math.max(...rows.map(([name]) => name.length));
