@@ -18,6 +18,7 @@ import { addCheck, addInvitation, addKeys, addRecover, addUp, addUpgrade } from 
 import { addBackup } from "./program/backup.ts";
 import { addConfig } from "./program/configuration.ts";
 import { addEvents, addHistory, addRecording } from "./program/history.ts";
+import { addExamples } from "./program/examples.ts";
 import { groupCommands } from "./program/help-groups.ts";
 import { addVms } from "./program/vms.ts";
 import { addMastership } from "./program/mastership.ts";
@@ -89,7 +90,11 @@ export async function runCommand(
   return failed === EXIT_CODES.ok ? exit : failed;
 }
 
-function buildProgram(output: NamingOutput, args: readonly string[], end: (code: number) => void): Command {
+export function buildProgram(
+  output: NamingOutput,
+  args: readonly string[],
+  end: (code: number) => void,
+): Command {
   const program = newProgram(output, args);
   program.hook("preAction", (_program, command) => {
     refuseInContainer(command);
@@ -195,6 +200,7 @@ function buildProgram(output: NamingOutput, args: readonly string[], end: (code:
   addRecording(program, setAction);
   addSimulate(program, output, end);
   addCompletion(program, output);
+  addExamples(program);
   groupCommands(program);
   return program;
 }

@@ -1,13 +1,25 @@
 import { nearestWord } from "@quorate/corosync-conf";
 import type { Command } from "commander";
+import { listedCommands } from "./program/help-groups.ts";
+
+/** What virsh and other tools call a command of `quorate vm`. Some of these words are also commands for whole hosts. */
+const VM_SYNONYMS = new Map([
+  ["reboot", ["restart"]],
+  ["shutdown", ["stop"]],
+  ["migrate", ["move"]],
+  ["status", ["list", "show"]],
+  ["add", ["define", "adopt"]],
+  ["remove", ["forget", "release"]],
+  ["undefine", ["forget", "release"]],
+]);
 
 /** Returns the commands that have no subcommands. */
 function leavesOf(command: Command): Command[] {
-  return command.commands.flatMap((each) => (each.commands.length === 0 ? [each] : leavesOf(each)));
+  return listedCommands(command).flatMap((each) => (each.commands.length === 0 ? [each] : leavesOf(each)));
 }
 
 /** Returns the deepest command that the leading arguments name. */
-function commandAt(program: Command, args: readonly string[]): Command {
+export function commandAt(program: Command, args: readonly string[]): Command {
   let command = program;
   for (const arg of args) {
     const next = command.commands.find((each) => each.name() === arg);
@@ -32,6 +44,8 @@ function splitTime(args: readonly string[]): string | null {
 
 /** Suggests commands for an unknown name: an exact match at any level, else a similar name, preferably under `here`. */
 function suggestCommands(program: Command, here: Command, arg: string): string[] {
+  const synonyms = here.name() === "vm" ? VM_SYNONYMS.get(arg.toLowerCase()) : undefined;
+  if (synonyms !== undefined) return synonyms.map((name) => `${pathOf(here)} ${name}`);
   const all = leavesOf(program);
   const named = (commands: readonly Command[], name: string | undefined) =>
     commands.filter((each) => each.name() === name).map(pathOf);

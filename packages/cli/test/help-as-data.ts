@@ -1,6 +1,9 @@
 import type { Json } from "@quorate/contracts";
 import { commandsIn } from "../src/help.ts";
 
+/** These are no longer listed. The help of each is still compared. */
+const HIDDEN = ["sim", "load-gates", "prepare-removal"];
+
 /** Reduces the text of `--help` to what scripts rely on: the number of arguments, the options, and their values. */
 export function helpAsData(text: string): Json {
   const usage = /^Usage: quorate (.*(?:\n {2,}.*)*)/.exec(text)?.[1] ?? "";
@@ -18,7 +21,7 @@ export function helpAsData(text: string): Json {
     options[/--[\w-]+/.exec(names)?.[0] ?? names] = optionOf(names, description);
   }
   const counts = Array.from({ length: most - least + 1 }, (_, index) => least + index);
-  return { takes: counts, options, commands: commandsIn(text) };
+  return { takes: counts, options, commands: commandsIn(text).filter((name) => !HIDDEN.includes(name)) };
 }
 
 function optionOf(names: string, description: string): Json {

@@ -1,4 +1,5 @@
 import type { Command, Option } from "commander";
+import { listedCommands } from "../program/help-groups.ts";
 
 /** A position on the command line after the name of a command, and what may follow there. */
 export interface CompletionPoint {
@@ -15,7 +16,7 @@ export type Values = "none" | "any" | "file" | readonly string[];
 
 /** Lists the completion points of a command and all of its subcommands, from the program's own definitions. */
 export function completionPoints(command: Command, path = "/"): CompletionPoint[] {
-  const visible = command.commands;
+  const visible = listedCommands(command);
   const [argument] = command.registeredArguments;
   const point: CompletionPoint = {
     path,

@@ -1,6 +1,6 @@
 import { type Command, Help } from "commander";
 
-/** Every top-level command, in the order of `quorate --help`. */
+/** Every top-level command that is not hidden, in the order of `quorate --help`. */
 export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Daily work:": ["status", "vm", "why", "top", "console"],
   "Maintain hosts:": ["node", "shutdown", "upgrade", "master", "disarm", "arm"],
@@ -11,9 +11,14 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Configure:": ["config", "notify", "keys", "token"],
   "Back up and recover:": ["backup", "restore", "recover"],
   "In place of corosync's tools:": ["nodes", "quorum"],
-  "Report and find bugs:": ["record", "replay", "sim"],
+  "Report bugs:": ["record", "replay"],
   "Help:": ["completion", "help"],
 };
+
+/** The subcommands that are not hidden from the help. */
+export function listedCommands(command: Command): Command[] {
+  return new Help().visibleCommands(command).filter((each) => command.commands.includes(each));
+}
 
 /** Call this after the last command is added, because later ones would inherit this order for their subcommands. */
 export function groupCommands(program: Command): void {

@@ -44,7 +44,7 @@ export function addOwnNode(program: Command, node: Command, output: Output, setA
     );
   setAction(lapses, showLapses);
   const gates = node
-    .command("load-gates")
+    .command("load-gates", { hidden: true })
     .summary("load the packet filter for VMs, at boot")
     .description("load the packet filter that cuts VMs off, before libvirt starts; run at boot")
     .requiredOption("--config <file>", "the configuration file", DEFAULT_CONFIG_FILE)
@@ -56,7 +56,7 @@ export function addOwnNode(program: Command, node: Command, output: Output, setA
     const { config, stateDir } = options;
     return loadGates({ ...options, config: resolve(config), stateDir: resolve(stateDir) });
   });
-  const removal = withNodeOptions(node.command("prepare-removal"), "act")
+  const removal = withNodeOptions(node.command("prepare-removal", { hidden: true }), "act")
     .summary("make sure that no VM needs Quorate here")
     .description(
       "drain this host, or refuse if removing Quorate from it would harm a VM; the package runs this",

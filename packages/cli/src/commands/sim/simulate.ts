@@ -47,7 +47,7 @@ const PROGRESS_EVERY_MS = 10_000;
 /** `quorate sim`: runs the cores in a simulated cluster with injected faults, one run per seed. */
 export function addSimulate(program: Command, output: Output, end: (code: ExitCode) => void): void {
   const command = program
-    .command("sim")
+    .command("sim", { hidden: true })
     .summary("search for bugs in a simulated cluster")
     .description(
       "search for bugs: run a whole cluster in simulation, with random faults; exit code 1 if one is found",
