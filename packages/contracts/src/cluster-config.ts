@@ -290,3 +290,11 @@ export function heartbeatSendersOf({
 export function quorumOf(totalVotes: number): number {
   return Math.floor(totalVotes / 2) + 1;
 }
+
+/** Returns the configuration with another address for one node on ring 0. */
+export function withRing0Address(config: ClusterConfig, node: NodeId, address: string): ClusterConfig {
+  const nodes = config.nodes.map((each) =>
+    each.id === node ? { ...each, addresses: each.addresses.with(0, address) } : each,
+  );
+  return { ...config, nodes };
+}

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { findNode, loadConfiguration, parseConfiguration, refuseDangerous } from "@quorate/queries";
-import { type ClusterConfig, type NodeConfig, type NodeId, QuorateError, SERVICES } from "@quorate/contracts";
+import { type ClusterConfig, type NodeId, QuorateError, SERVICES } from "@quorate/contracts";
 import { decodeText, encodeText } from "@quorate/corosync-conf";
 import {
   findUsers,
@@ -12,11 +12,13 @@ import {
   pidFilePath,
   type RunningRevision,
   readHostKeys,
+  readNodeFile,
   readPidFile,
   readRunningRevision,
   hostAddresses,
   checkClusterKeys,
 } from "@quorate/runtime";
+import { addressMissing, awaitsAddressText, newAddressOf } from "./new-address.ts";
 import { nodePrograms } from "./programs.ts";
 import { makeDirectory } from "./run-files.ts";
 import { findRunning } from "./supervised-process.ts";
@@ -40,6 +42,8 @@ export interface Preflight {
   config: ClusterConfig;
   /** The processes that a previous supervisor left running, by program name. */
   running: Map<string, ProcessIdentity>;
+  /** The address that this host has instead of the one in `config`. */
+  newAddress: string | undefined;
   /** Problems that were not fatal, for example because the node's processes are running already. */
   warnings: string[];
 }
@@ -72,9 +76,11 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
   const revision = readRunning(options);
   // A committed configuration takes precedence: a half-edited file must not keep a rebooted host from rejoining.
   const isCommitted = (revision.ref?.term ?? 0) > 0;
+  let file: ClusterConfig | null = null;
   await attempt(
     () => {
       const { config } = loadConfiguration(options.config);
+      file = config;
       refuseDangerous(config, options.config);
       findNode(config, String(options.nodeId));
     },
@@ -91,11 +97,17 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
   const self = findNode(config, String(options.nodeId));
   await attempt(() => checkClusterKeys(options.keysDir));
   await attempt(() => void readHostKeys(options.keysDir, options.nodeId));
-  await attempt(() => refuseForeignAddress(self));
+  const own = hostAddresses();
+  const newAddress = mayTakeNewAddress(options.runDir, running) ? newAddressOf(self, file, own) : undefined;
+  if (newAddress !== undefined) warnings.push(awaitsAddressText(self.id, newAddress));
+  const address = newAddress ?? self.addresses[0] ?? "";
+  await attempt(() => {
+    if (!own.includes(address)) throw addressMissing(self, own, options.config);
+  });
   if (!running.has("nats-server")) {
     await refuseTaken("127.0.0.1", options.busPort, "the local NATS server", "--bus-port");
     await attempt(() =>
-      refuseTaken(self.addresses[0] ?? "", config.routePort, "the bus between nodes", "another route port"),
+      refuseTaken(address, config.routePort, "the bus between nodes", "another route port"),
     );
   }
   for (const service of SERVICES) {
@@ -105,7 +117,7 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
     // A service works without its health port, so this must not keep a rebooted host from rejoining.
     await attempt(() => refuseTaken("127.0.0.1", port, `${service}'s health port`, "--health-base"), true);
   }
-  return { config, running, warnings };
+  return { config, running, newAddress, warnings };
 }
 
 function refuseSecond(runDir: string): void {
@@ -158,16 +170,13 @@ function stateMissing(options: NodeRunOptions): QuorateError {
   );
 }
 
-function refuseForeignAddress(self: NodeConfig): void {
-  const own = hostAddresses();
-  const ring0 = self.addresses[0] ?? "";
-  if (own.includes(ring0)) return;
-  throw new QuorateError(
-    "ADDRESS_MISSING",
-    `Node ${self.id} has the address ${ring0} in the configuration, but no interface of this host has it.`,
-    `Set the address (ip address add ${ring0}/… dev …), or correct ring0_addr or --node-id. ` +
-      `This host has: ${own.join(", ")}.`,
-  );
+/** Running processes keep their address, unless they were started with a new one. */
+function mayTakeNewAddress(runDir: string, running: Preflight["running"]): boolean {
+  try {
+    return running.size === 0 || readNodeFile(runDir).newAddress !== undefined;
+  } catch {
+    return false;
+  }
 }
 
 /** Throws QuorateError PORT_TAKEN. */

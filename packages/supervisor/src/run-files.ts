@@ -14,7 +14,10 @@ import {
 import { makeUserDirectories, serverUsers } from "./users.ts";
 
 interface NodePaths
-  extends Pick<NodeFile, "nodeId" | "stateDir" | "runDir" | "keysDir" | "busPort" | "healthBase"> {
+  extends Pick<
+    NodeFile,
+    "nodeId" | "stateDir" | "runDir" | "keysDir" | "busPort" | "healthBase" | "newAddress"
+  > {
   config: string;
 }
 
@@ -40,6 +43,7 @@ export function runFiles(options: NodePaths, config: ClusterConfig, users: Users
     busPort: options.busPort,
     healthBase: options.healthBase,
     users,
+    newAddress: options.newAddress,
   };
   const url = `nats://127.0.0.1:${options.busPort}`;
   const credentials = (["service", "reader"] as const).flatMap((user) => {

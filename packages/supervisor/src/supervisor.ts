@@ -1,7 +1,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { setPriority } from "node:os";
 import { join } from "node:path";
-import { issuedBy, type Issuer, QuorateError, type Reason } from "@quorate/contracts";
+import { issuedBy, type Issuer, QuorateError, type Reason, withRing0Address } from "@quorate/contracts";
 import { HostControl, MaintenanceAgent } from "@quorate/maintenance";
 import {
   applyNatsServerConf,
@@ -48,12 +48,12 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   // The signal handlers are installed first, so that a stop during start-up still stops the processes that were
   // started.
   const stopRequested = waitForStopRequest(logger);
-  const { config, running, warnings } = await preflight(asked);
+  const { config, running, newAddress, warnings } = await preflight(asked);
   const options = running.has("nats-server") ? { ...asked, busPort: servedPort(asked, warnings) } : asked;
   for (const warning of warnings) logger.warn(warning);
   const chosen = chooseUsers(options, config, findTool("nats-server"));
   const users = "users" in chosen ? chosen.users : undefined;
-  const files = runFiles(options, config, users);
+  const files = runFiles({ ...options, newAddress }, config, users);
   const writeFiles = () => writeRunFiles(options, files, users);
   writeFiles();
   const pidFile = pidFilePath(options.runDir, "supervisor");
@@ -61,7 +61,10 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   const wasKilled = existsSync(pidFile);
   const self = identifyProcess(process.pid);
   if (self !== null) writePidFile(pidFile, self);
-  await applyNatsServerConf(options, config);
+  await applyNatsServerConf(
+    options,
+    newAddress === undefined ? config : withRing0Address(config, options.nodeId, newAddress),
+  );
   const runningConfig = runningConfigReader(options.stateDir);
   const portLimits = keepPortLimits(() => ({ ...options, config: runningConfig(), users }), logger);
 

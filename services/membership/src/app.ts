@@ -126,6 +126,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
     config,
     self: nodeId,
     bootId: context.bootId,
+    newAddress: context.newAddress,
     keys,
     incarnations,
     logger,

@@ -5,6 +5,7 @@ import {
   type NodeId,
   heartbeatSendersOf,
   WITNESS_RING,
+  withRing0Address,
 } from "@quorate/contracts";
 import {
   type Heartbeat,
@@ -29,6 +30,8 @@ export interface HeartbeatsOptions {
   readonly config: ClusterConfig;
   readonly self: NodeId;
   readonly bootId: string;
+  /** The host's address on ring 0, which `config` may not know yet. */
+  readonly newAddress?: string | undefined;
   readonly keys: KeyTable;
   readonly incarnations: IncarnationFile;
   readonly logger: Logger;
@@ -52,6 +55,7 @@ export class Heartbeats {
   /** The core's recent inputs and decisions. It contains no keys. */
   readonly recorder: InputRecorder<MembershipState, StepArguments<MembershipInput>>;
   #sealer: Sealer;
+  #awaitedAddress: string | undefined;
   #closed = false;
   #oversized = 0;
 
@@ -97,7 +101,8 @@ export class Heartbeats {
     this.#witness = new WitnessLink(config.witness, (datagram, receivedAtUs) =>
       this.#receiver.take(datagram, WITNESS_RING, receivedAtUs),
     );
-    this.#rings = new RingSet(config, {
+    this.#awaitedAddress = options.newAddress;
+    this.#rings = new RingSet(this.#forRings(config), {
       self,
       logger,
       onDatagram: (datagram, ring, receivedAtUs) => this.#receiver.take(datagram, ring, receivedAtUs),
@@ -118,6 +123,14 @@ export class Heartbeats {
 
   get rings(): RingSet {
     return this.#rings;
+  }
+
+  /**
+   * The host's new address while the configuration does not list it. Meanwhile this node sends nothing, and so casts no
+   * vote: the host may be a copy of one that still runs at the listed address.
+   */
+  get awaitedAddress(): string | undefined {
+    return this.#awaitedAddress;
   }
 
   get refused(): number {
@@ -153,7 +166,15 @@ export class Heartbeats {
     this.#receiver.retain(new Set(heartbeatSenders.map(({ id }) => id)));
     this.#witness.configure(config.witness);
     this.#loop.configure(membershipConfigOf(config, this.#options.self, bridges));
-    this.#rings.configure(config, bridges);
+    this.#rings.configure(this.#forRings(config), bridges);
+  }
+
+  /** Lets ring 0 listen on the new address, until a configuration lists it. */
+  #forRings(config: ClusterConfig): ClusterConfig {
+    const { self } = this.#options;
+    if (config.nodes.find(({ id }) => id === self)?.addresses[0] === this.#awaitedAddress)
+      this.#awaitedAddress = undefined;
+    return this.#awaitedAddress === undefined ? config : withRing0Address(config, self, this.#awaitedAddress);
   }
 
   /** Sends several goodbyes if the core decides that the node is leaving, and then closes the sockets. */
@@ -189,6 +210,7 @@ export class Heartbeats {
   }
 
   #send(heartbeat: Heartbeat, short: ShortHeartbeats | null): void {
+    if (this.#awaitedAddress !== undefined) return;
     const { keys } = this.#options;
     const { rings } = this.#rings;
     const { witness } = this.#witness;
@@ -208,6 +230,7 @@ export class Heartbeats {
   }
 
   #probe(device: string, addresses: readonly string[]): void {
+    if (this.#awaitedAddress !== undefined) return;
     const seal = this.#sealer.sealProbe(device);
     for (const { node, observes } of this.#loop.state.peers) {
       const own = observes.flatMap((each) =>

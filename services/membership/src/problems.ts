@@ -4,6 +4,7 @@ import type { KeyTable } from "./wire/key-table.ts";
 
 /** The part of `Heartbeats` from which problems are derived. */
 export type ProblemSource = Pick<Heartbeats, "durable"> & {
+  readonly awaitedAddress?: string | undefined;
   readonly rings: Pick<Heartbeats["rings"], "problems">;
   readonly state: Pick<Heartbeats["state"], "identityProblem">;
 };
@@ -12,6 +13,17 @@ export type ProblemSource = Pick<Heartbeats, "durable"> & {
 export function membershipProblems(loop: ProblemSource, keys: Pick<KeyTable, "isLost">): Problem[] {
   const { identityProblem } = loop.state;
   const problems: Problem[] = identityProblem === null ? [] : [identityProblem];
+  if (loop.awaitedAddress !== undefined) {
+    problems.push({
+      code: "ADDRESS_MISSING",
+      message: `This host has the new address ${loop.awaitedAddress}. It stays silent until it has fetched a configuration with that address.`,
+      facts: {
+        ring: 0,
+        remedy:
+          "If it lasts, give this node that ring0_addr with `quorate config apply` on another host. Or give the host its old address, then stop and start Quorate.",
+      },
+    });
+  }
   for (const { ring, code, message, hint } of loop.rings.problems) {
     problems.push({ code, message, facts: { ring, remedy: hint } });
   }

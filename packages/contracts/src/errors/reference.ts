@@ -38,7 +38,7 @@ const REMEDIES: Record<ErrorCode, string> = {
   TOOL_FAILED: "The message contains the tool's own error; correct that.",
   INTERFACE_MISSING: "Create the interface, or correct `CloudIpDev`.",
   ADDRESS_MISSING:
-    "Set the address on the host, or correct `ringN_addr`, or start with the right `--node-id`.",
+    "Set the address on the host, or start with the right `--node-id`. If the cluster has a new `ring0_addr` for the node, write that into its `cluster.conf` too.",
   ADDRESS_IN_USE: "Find the computer by the MAC address in the message and take the address away from it.",
   PORT_TAKEN: "Find the program: `ss -lntup`. Stop it, or move the port.",
   SYMLINK_REFUSED: "Remove the link, or choose a path in a directory that only root may write.",

@@ -17,6 +17,8 @@ const NodeFileSchema = z.object({
   healthBase: z.int(),
   /** Without this, all processes are root's. */
   users: UsersSchema.optional(),
+  /** The host's address on ring 0, if the configuration that it had stored at its start names another. */
+  newAddress: z.string().optional(),
 });
 export type NodeFile = z.infer<typeof NodeFileSchema>;
 

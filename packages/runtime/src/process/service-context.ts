@@ -27,6 +27,8 @@ export interface ServiceContext {
   credentials: BusCredentials;
   /** The users of the processes that give up root. Without them, those stay root. */
   users?: Users | undefined;
+  /** See `NodeFile`. */
+  newAddress?: string | undefined;
   logger: Logger;
   /** Sends decisions to the node's journal. Without it they are not recorded. */
   decisions?: DecisionRecorder;
@@ -105,6 +107,7 @@ export function loadServiceContext(
     healthBase: node.healthBase,
     credentials: readBusCredentials(ownDir),
     users: node.users,
+    newAddress: node.newAddress,
     logger: createLogger({ service, node: nodeId.data, level }),
     decisions: new DecisionRecorder({ service, node: nodeId.data, runDir: ownDir }),
   };
