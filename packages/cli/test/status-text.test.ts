@@ -1,7 +1,9 @@
-import { type NodeConfig, receivedCode } from "@quorate/contracts";
+import { type NodeConfig, type RebootRun, receivedCode, type ReceivedReason } from "@quorate/contracts";
 import { hostNamesOf, localTime, type Snapshot, statusOf } from "@quorate/queries";
 import { known } from "@quorate/queries/test/vm-fixture";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { nagiosResult } from "../src/commands/status/nagios.ts";
 import { PLAIN, statusText } from "../src/commands/status/status-text.ts";
 import { peers, quorum, reply, report, silent, snapshot } from "./status-fixture.ts";
 
@@ -97,6 +99,76 @@ More      quorate status --verbose
     const text = screen({ quorum: suspended, ...withFailed(2, 8) });
     expect(codesOn(text)).toEqual(["suspended", "    peer_away", "    peer_away"]);
     expect(text.match(/what to do/g)).toHaveLength(1);
+  });
+
+  const other = (node: number, ...problems: ReceivedReason[]) => ({
+    node,
+    answers: true,
+    problems,
+    gaps: [],
+  });
+  const full = { code: "DISK_FULL" as const, message: "The disk is full.", facts: { remedy: "Free space." } };
+
+  it("names the problems of other hosts, and keeps them out of `degraded`", () => {
+    const others = [other(2, full), other(8, full)];
+    expect(screen({ others })).toMatch(
+      /^WARNING: .*1 problem\.\n\nOn h2, h8:\n\[DISK_FULL\] The disk is full/,
+    );
+    const status = statusOf(snapshot({ config: named, others }));
+    expect(status.degraded).toEqual([]);
+    expect(status.summary).not.toContain("nothing is degraded");
+    expect(nagiosResult(status)).toMatchObject({ exit: 1, text: mentioning("On h2, h8: The disk is full") });
+  });
+
+  it("lists a dead host once, but a host that only another one misses too", () => {
+    const away = (node: number) => ({ code: "peer_away" as const, message: "Away.", facts: { node } });
+    expect(codesOn(screen({ ...withFailed(2), others: [other(8, away(2))] }))).toEqual(["peer_away"]);
+    expect(screen({ others: [other(8, away(2))] })).toMatch(/^WARNING: [^]*On h8:/);
+  });
+
+  it("is not critical while the host starts, unless it is cut off or the start takes too long", () => {
+    const suspended = { ...quorum, role: "suspended" as const, leader: null, quorate: "no" as const };
+    const starting = { quorum: reply(suspended, 0), runsForMs: 3000 };
+    expect(screen(starting)).toMatch(/^WARNING: h4 is starting/);
+    expect(screen({ ...starting, runsForMs: 60_000 })).toMatch(/^CRITICAL/);
+    expect(screen({ ...starting, ...withFailed(2, 8) })).toMatch(/^CRITICAL/);
+  });
+
+  it("is not critical while a VM waits for its turn to start", () => {
+    const reason = { code: "VM_START_QUEUED" as const, message: "db is next." };
+    const vms = known({ blocked: [{ vm: "db", reason }] });
+    expect(screen({ machines: reply({ own: vms, master: vms }, 0) })).toMatch(/^WARNING: 1 VM is starting/);
+  });
+
+  it("advises waiting for the host that a rolling reboot has taken down, and only for that one", () => {
+    const step = { node: 2, phase: "reboot", vms: [] };
+    const reboot = {
+      id: "r",
+      hosts: [{ node: 2, state: "pending" }],
+      step,
+      end: null,
+    } as unknown as RebootRun;
+    const { distributor } = snapshot();
+    const value = distributor.value && { ...distributor.value, maintenance: { reboot, shutdown: null } };
+    const text = screen({
+      distributor: { ...distributor, value },
+      ...withPeers(peers.peers.map((peer) => ({ ...peer, state: "left" }))),
+    });
+    expect(text).toMatch(/h2 \S+ has left\..*\n.*Wait.*rebooting[^]*h8 \S+ has left\..*\n.*power/);
+  });
+
+  it("lists a cut-off host's lost storage once, as a consequence", () => {
+    const all = known();
+    const own = {
+      ...all,
+      reports: all.reports.map((each) => ({ ...each, storageGone: ["san"] })),
+      problems: [{ code: "STORAGE_GONE" as const, message: "No answer.", facts: { subject: "storage:san" } }],
+    };
+    const text = screen({
+      quorum: reply({ ...quorum, role: "suspended", leader: null, quorate: "no" }, 0),
+      machines: reply({ own, master: null }, 0),
+    });
+    expect(codesOn(text).filter((code) => /storage_gone/i.test(code))).toEqual(["    storage_gone"]);
   });
 
   it("keeps unrelated problems apart, and has a remedy even for a code that it does not know", () => {

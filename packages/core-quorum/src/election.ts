@@ -121,7 +121,9 @@ function findStandBlocker(state: QuorumState, nowUs: number): ReceivedReason | n
   if (!mayVote(state, nowUs))
     return blockedBy(
       "SILENT",
-      "This node may not vote yet: it has just started, or it has lost its stored votes.",
+      durable.amnesic
+        ? "This node may not vote yet: it has lost its stored votes."
+        : "This node may not vote yet: it has just started.",
     );
   if (own === undefined) return blockedBy("NOT_LISTED", "This node is not in the node list.");
   if (own.prio === 0) return blockedBy("PRIO_ZERO", "A node with prio 0 votes, but never becomes master.");
@@ -159,9 +161,11 @@ function findStandBlocker(state: QuorumState, nowUs: number): ReceivedReason | n
   const lacking = electoratesOf(state).find((voters) => !isQuorum([voters], joined));
   if (lacking !== undefined) {
     const { present: votes, quorum } = countVotes([lacking], joined);
+    const isAnyAmnesic = [...state.peers.values()].some((peer) => peer.ballot.amnesic);
+    const lost = isAnyAmnesic ? " A node that has lost its stored votes has none." : "";
     return blockedBy(
       "NO_QUORUM",
-      `Reachable votes: ${votes}, needed: ${quorum}. A node that has lost its stored votes has none.${whyNotAlone(state)}`,
+      `Reachable votes: ${votes}, needed: ${quorum}.${lost}${whyNotAlone(state)}`,
     );
   }
   const notNewer = (node: NodeId) => {

@@ -2,6 +2,7 @@ import { existsSync, rmSync } from "node:fs";
 import { setPriority } from "node:os";
 import { join } from "node:path";
 import { issuedBy, type Issuer, QuorateError, type Reason, withRing0Address } from "@quorate/contracts";
+import { serveHostStatus } from "@quorate/queries";
 import { HostControl, MaintenanceAgent } from "@quorate/maintenance";
 import {
   applyNatsServerConf,
@@ -159,6 +160,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   const standbyControl = new AbortController();
   void restarting.then(() => keepStandby(supervised, { runningConfig, logger }, standbyControl.signal));
 
+  serveHostStatus(bus, { nodeId: node, clusterName, stateDir: options.stateDir, runDir });
   const closing = new AbortController();
   const control = new HostControl(options.config);
   const maintenance = new MaintenanceAgent(

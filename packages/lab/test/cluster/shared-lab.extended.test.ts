@@ -2,6 +2,7 @@ import { beforeAll, beforeEach, describe } from "vitest";
 import { DEFAULT_TOPOLOGY } from "../../src/index.ts";
 import { describeFlood } from "./shared-lab/flood.ts";
 import { describeLostQuorum } from "./shared-lab/lost-quorum.ts";
+import { describeNewAddress } from "./shared-lab/new-address.ts";
 import { describeRepairs } from "./shared-lab/repairs.ts";
 import { describeWhy } from "./shared-lab/why.ts";
 import { ProductLab } from "../product-lab.ts";
@@ -36,6 +37,10 @@ describe("three hosts", { timeout: TEST_LIMIT_MS }, () => {
 
   describe("why, on real hosts", () => {
     describeWhy(() => product);
+  });
+
+  describe("a host", () => {
+    describeNewAddress(() => product);
   });
 
   describe("a lost quorum", () => {

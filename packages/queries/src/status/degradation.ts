@@ -23,6 +23,7 @@ import {
   unhealthyVms,
 } from "./vms.ts";
 import { lowSpaceProblems } from "./low-space.ts";
+import { plannedAbsence } from "./maintenance.ts";
 import { partitionText } from "./networks.ts";
 import { lostStorageText } from "./storages.ts";
 
@@ -131,9 +132,14 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
   for (const node of status.nodes) {
     if (node.isLocal || node.state === "joined" || node.state === "unknown") continue;
     const why = status.peers.find(({ id }) => id === node.id)?.reason ?? null;
-    const is = `Node ${node.id} (${node.address}) ${node.state === "failed" ? "has" : "is"} ${node.state}.`;
-    add("peer_away", why === null ? is : `${is} ${why.replace(`Node ${node.id} `, "It ")}`, {
+    const verb = node.state === "failed" || node.state === "left" ? "has" : "is";
+    const is = `Node ${node.id} (${node.address}) ${verb} ${node.state}.`;
+    const cause =
+      node.state === "left" ? "Quorate was stopped there." : why?.replace(`Node ${node.id} `, "It ");
+    const remedy = plannedAbsence(snapshot, status, node.id);
+    add("peer_away", cause === undefined ? is : `${is} ${cause}`, {
       node: node.id,
+      ...(remedy !== null && { remedy }),
     });
   }
   found.push(...quarantinedHosts(status, snapshot.report.value?.strays ?? []));
@@ -141,7 +147,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
     const { address, port } = status.witness;
     const good = status.endurance === null ? "" : `: ${status.endurance} until it does`;
     add("witness_away", `The witness (${address}) does not vote${good}.`, {
-      remedy: `Run on that computer: systemctl status quorate-witness. Check that no firewall blocks UDP port ${port}. If it was restored from a snapshot with older keys: quorate invite --witness`,
+      remedy: `Run \`systemctl status quorate-witness\` on that computer. Check that no firewall blocks UDP port ${port}. If it was restored from a snapshot with older keys: quorate invite --witness`,
     });
   }
   found.push(...linksDown(snapshot, status));
@@ -212,7 +218,7 @@ function crashes({ crashes: recordings }: Snapshot): Problem[] {
     const { path, atMs } = first;
     const more = of.length === 1 ? "" : ` (${of.length} recordings, the oldest first)`;
     const message = `${service} stopped at ${localTime(atMs)} because of a bug in Quorate. What led to it was recorded: ${path}${more}.`;
-    const remedy = `Please report it with that file. To replay it: quorate replay ${path}. Remove it afterwards: rm ${of.map((one) => one.path).join(" ")}`;
+    const remedy = `Please report it with that file. \`quorate replay ${path}\` replays it. Remove it afterwards: rm ${of.map((one) => one.path).join(" ")}`;
     return [{ code: "crash_recorded", message, facts: { service, path, remedy } }];
   });
 }

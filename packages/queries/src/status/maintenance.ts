@@ -1,5 +1,11 @@
 /** Describes a rolling reboot or a shutdown. The commands, the log, the console and notifications use the same words. */
-import { type HostNames, type RebootRun, type RebootStep, RECENT_RUN_MS } from "@quorate/contracts";
+import {
+  type HostNames,
+  type NodeId,
+  type RebootRun,
+  type RebootStep,
+  RECENT_RUN_MS,
+} from "@quorate/contracts";
 import type { Status } from "./schema.ts";
 import type { Snapshot } from "./snapshot.ts";
 
@@ -34,6 +40,14 @@ function hostText({ step, end }: RebootRun, { node, state }: RebootRun["hosts"][
     rebooted: "rebooted",
     skipped: "needed no reboot",
   }[state];
+}
+
+/** The remedy for a host that is away because Quorate itself has taken it down. */
+export function plannedAbsence(snapshot: Snapshot, { maintenance }: Status, node: NodeId): string | null {
+  if (maintenance?.state !== "running") return null;
+  if (maintenance.kind === "shutdown") return "Nothing. It is being shut down with the cluster.";
+  const step = snapshot.distributor.value?.maintenance?.reboot?.step;
+  return step?.node === node && step.phase === "reboot" ? "Wait. Quorate is rebooting it." : null;
 }
 
 export function maintenanceStatus(snapshot: Snapshot, names: HostNames): Pick<Status, "maintenance"> {

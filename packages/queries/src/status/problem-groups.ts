@@ -19,6 +19,12 @@ function anyOf(...codes: DocumentedCode[]): Rule {
 const disablesMaster: Rule = (cause, other) =>
   other.code === "MASTER_UNABLE" && other.facts?.["why"] === cause.code;
 
+/** Whether `other` is one host's own report of the lost storage that `cause` describes for all hosts. */
+export const isSameStorageFault: Rule = (cause, other) =>
+  cause.code === "storage_gone" &&
+  other.code === "STORAGE_GONE" &&
+  other.facts?.["subject"] === `storage:${cause.facts?.["storage"]}`;
+
 const SILENT_SERVICE_EFFECTS: Partial<Record<string, DocumentedCode[]>> = {
   "failover-actuator": ["NO_ACTUATOR", "machines_unknown"],
   "quorum-evaluator": ["EVALUATOR_SILENT"],
@@ -32,6 +38,8 @@ const RULES: ReadonlyMap<string, Rule> = new Map<DocumentedCode, Rule>([
       "witness_away",
       "machine_waits",
       "replication_degraded",
+      "storage_gone",
+      "STORAGE_GONE",
       "SILENT",
       "STARTING",
       "NOT_COMMITTED",
@@ -47,7 +55,7 @@ const RULES: ReadonlyMap<string, Rule> = new Map<DocumentedCode, Rule>([
   [
     "storage_gone",
     (cause, other) =>
-      (other.code === "STORAGE_GONE" && other.facts?.["storage"] === cause.facts?.["storage"]) ||
+      isSameStorageFault(cause, other) ||
       (other.code === "machine_waits" && other.facts?.["why"] === "VM_STORAGE_GONE"),
   ],
   [

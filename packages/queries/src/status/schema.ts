@@ -108,6 +108,16 @@ const NodeLineSchema = z.object({
 /** One line of `quorate nodes`. */
 export type NodeLine = z.infer<typeof NodeLineSchema>;
 
+const OtherHostSchema = z.object({
+  node: NodeIdSchema,
+  answers: z.boolean().describe("False for a host that is silent on the bus, or has an older version."),
+  problems: z.array(ReasonSchema).describe("What is degraded there, unless `degraded` lists it."),
+  gaps: z
+    .array(z.object({ name: z.string(), detail: z.string() }))
+    .describe("The guarantees that are not in force there."),
+});
+export type OtherHost = z.infer<typeof OtherHostSchema>;
+
 export const StatusSchema = z.object({
   summary: z.string(),
   node: z.object({
@@ -208,7 +218,17 @@ export const StatusSchema = z.object({
     })
     .optional()
     .describe("A rolling reboot or a shutdown in progress, or a rolling reboot of the last day."),
+  starting: z
+    .literal(true)
+    .optional()
+    .describe("This node has just started, and has no quorum or no master yet for that reason alone."),
   degraded: z.array(ReasonSchema),
+  others: z
+    .array(OtherHostSchema)
+    .optional()
+    .describe(
+      "What the other joined hosts say of themselves. Only the command asks them, and only with a quorum.",
+    ),
   warnings: z
     .array(ReasonSchema)
     .optional()

@@ -1,4 +1,5 @@
 import { existsSync, statSync } from "node:fs";
+import { uptime } from "node:os";
 import { join } from "node:path";
 import {
   type ClusterConfig,
@@ -37,6 +38,8 @@ import { readNotifyProblems } from "../notify-problems.ts";
 import { readRollingRestartProblem, type RollingRestartProblem } from "../rolling-restart-problem.ts";
 import { askJournal, type JournalAnswer } from "../journal-source.ts";
 import type { VmKnowledge } from "../vm/lines.ts";
+import { askOtherHost } from "./other-hosts.ts";
+import type { OtherHost } from "./schema.ts";
 import { readRenewalGuarantees } from "./renewal-guarantees.ts";
 
 export interface NodeDirs {
@@ -73,6 +76,10 @@ export interface Snapshot {
   busAnswers: boolean;
   /** Whether any process of the node is alive. */
   isRunning: boolean;
+  /** The age of the node's oldest process, if that is known. */
+  runsForMs?: number | undefined;
+  /** The answers of the other joined hosts, if they were asked. */
+  others?: OtherHost[] | undefined;
   quorum: ServiceReply<QuorumMessage>;
   peers: ServiceReply<{
     message: PeersMessage;
@@ -136,18 +143,28 @@ export function locateNode(paths: NodeDirs): {
   }
 }
 
+interface SnapshotOptions {
+  asksMaster?: boolean;
+  asksOthers?: boolean;
+  /** Asks only for this host's own problems with libvirt and storage, which is cheap however many VMs there are. */
+  withoutVms?: boolean;
+}
+
+/** USER_HZ, the unit of a process's start time, is 100 on every architecture that Quorate runs on. */
+const TICK_MS = 10;
+
 /**
  * Queries all services of this node in parallel. A service that is down causes no error. Throws QuorateError NOT_ROOT
  * for users other than root.
  */
-export async function takeSnapshot(paths: NodeDirs): Promise<Snapshot> {
+export async function takeSnapshot(paths: NodeDirs, options: SnapshotOptions = {}): Promise<Snapshot> {
   const where = locateNode(paths);
   const bus = await openBus(where).catch((error: unknown) => {
     if (error instanceof QuorateError && error.code === "NOT_ROOT") throw error;
     return null;
   });
   try {
-    return await snapshotOver(bus, where);
+    return await snapshotOver(bus, where, options);
   } finally {
     await bus?.close();
   }
@@ -157,7 +174,7 @@ export async function takeSnapshot(paths: NodeDirs): Promise<Snapshot> {
 export async function snapshotOver(
   bus: Bus | null,
   where: ReturnType<typeof locateNode>,
-  { asksMaster = true } = {},
+  { asksMaster = true, asksOthers = false, withoutVms = false }: SnapshotOptions = {},
 ): Promise<Snapshot> {
   const { nodeId, stateDir, runDir } = where;
   const [quorum, peers, report, distributor, journal] = await Promise.all([
@@ -197,17 +214,32 @@ export async function snapshotOver(
   const configuration = readConfig(distributor, stateDir);
   const managesVms = configuration.config?.machines !== undefined;
   const leader = quorum.value?.leader ?? null;
-  const machines = managesVms
-    ? await askVms(bus, nodeId, asksMaster || leader === nodeId ? leader : null)
-    : null;
+  // Dead hosts are not asked, so that they cost no time.
+  const joined = (configuration.config?.nodes ?? []).filter(({ id }) =>
+    peers.value?.message.peers.some(({ node, state }) => node === id && state === "joined"),
+  );
+  const nowUs = monotonicUs();
+  const [machines, others] = await Promise.all([
+    // The host that asks would not wait a second time for an actuator that hangs.
+    managesVms && !(withoutVms && report.value === null)
+      ? askVms(bus, nodeId, asksMaster || leader === nodeId ? leader : null, withoutVms)
+      : null,
+    asksOthers && bus !== null && quorum.value !== null && quorum.value.role !== "suspended"
+      ? Promise.all(joined.map(({ id }) => askOtherHost(bus, id)))
+      : undefined,
+  ]);
+  const startsMs = [...SERVICES, "nats-server", "supervisor"].flatMap((name) => {
+    const identity = readPidFile(pidFilePath(runDir, name));
+    return identity === null ? [] : Number(identity.startTime) * TICK_MS;
+  });
   return {
     ...where,
-    nowUs: monotonicUs(),
+    nowUs,
     wallClock: new Date(),
     busAnswers: bus !== null,
-    isRunning: [...SERVICES, "nats-server", "supervisor"].some(
-      (name) => readPidFile(pidFilePath(runDir, name)) !== null,
-    ),
+    isRunning: startsMs.length > 0,
+    runsForMs: startsMs.length === 0 ? undefined : uptime() * 1000 - Math.min(...startsMs),
+    others,
     quorum,
     peers,
     report,
@@ -231,10 +263,12 @@ async function askVms(
   bus: Bus | null,
   nodeId: NodeId,
   leader: NodeId | null,
+  withoutVms: boolean,
 ): Promise<ServiceReply<VmKnowledge>> {
+  const body = withoutVms ? { filter: { vms: [], withoutReports: true } } : {};
   const askNode = (node: NodeId) =>
     replyOf(bus, async (open) => {
-      const value = await open.request("failover-actuator", "machines", node, {}, ASK_LIMIT_MS);
+      const value = await open.request("failover-actuator", "machines", node, body, ASK_LIMIT_MS);
       return { value, stampUs: monotonicUs() };
     });
   const [own, other] = await Promise.all([

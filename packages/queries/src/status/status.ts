@@ -7,6 +7,7 @@ import {
   type NodeId,
   type ReceivedReason,
   type Role,
+  votersOf,
 } from "@quorate/contracts";
 import { hostNamesOf } from "../host-names.ts";
 import { maintenanceStatus } from "./maintenance.ts";
@@ -16,8 +17,13 @@ import { quorumToleranceText, lossesOf } from "./losses.ts";
 import { type Snapshot, storedRef } from "./snapshot.ts";
 import { vmGuarantees, vmsStatus } from "./vms.ts";
 import type { NodeLine, Status } from "./schema.ts";
+import { isListed } from "./shared-problems.ts";
 import { softRuleNotes } from "./rule-problems.ts";
 import { withUpgradeWarnings } from "./upgrade-warnings.ts";
+
+/** A start that takes longer than the sum of these is a fault. */
+const START_MS = 15_000;
+const START_TOKENS = 5;
 
 export function statusOf(snapshot: Snapshot): Status {
   const { config, nodeId, nowUs } = snapshot;
@@ -131,14 +137,37 @@ export function statusOf(snapshot: Snapshot): Status {
   };
   const problems = degradation(snapshot, status).map((problem) => forPeople(problem, hosts));
   Object.assign(status, withUpgradeWarnings(problems, snapshot.machines?.value ?? null));
+  if (snapshot.others !== undefined) {
+    status.others = snapshot.others.map((other) => {
+      const unlisted = other.problems.filter((problem) => !isListed(problem, problems));
+      const { degraded } = withUpgradeWarnings(unlisted, snapshot.machines?.value ?? null);
+      return { ...other, problems: degraded };
+    });
+  }
+  if (isStarting(snapshot, status)) status.starting = true;
   const notes = softRuleNotes(snapshot.machines?.value ?? null).map((note) => forPeople(note, hosts));
   if (notes.length > 0) status.notes = notes;
   status.summary = hosts.inText(summarize(status));
   return status;
 }
 
+/** A start waits out earlier promises, and then an election or a readmission. */
+function isStarting({ runsForMs, config }: Snapshot, status: Status): boolean {
+  if (runsForMs === undefined || config === null || status.amnesic || status.quorate === "unknown")
+    return false;
+  if (status.quorate !== "no" && status.leader !== null) return false;
+  if (runsForMs < 0 || runsForMs > START_MS + START_TOKENS * config.tokenMs) return false;
+  const heard = status.nodes.filter(({ isMember }) => isMember).map(({ id }) => id);
+  if (status.witness?.state === "joined") heard.push(status.witness.id);
+  const votes = votersOf(config).nodes.reduce(
+    (sum, each) => sum + (heard.includes(each.id) ? each.votes : 0),
+    0,
+  );
+  return votes >= config.quorumVotes || status.degraded.some(({ code }) => code === "SILENT");
+}
+
 /** Names the hosts and adds the remedy here, so that the console, `top` and `check` show them too. */
-function forPeople(problem: ReceivedReason, hosts: HostNames): ReceivedReason {
+export function forPeople(problem: ReceivedReason, hosts: HostNames): ReceivedReason {
   const { code, message, facts } = problem;
   return { code, message: hosts.inText(message), facts: { ...facts, remedy: remedyOf(problem, hosts) } };
 }
@@ -238,10 +267,12 @@ function summarize(status: Status): string {
   const addresses = status.clusterIp.addresses.map(({ address }) => address).join(" and ");
   const joined = status.nodes.filter((node) => node.state === "joined" || node.state === "suspended").length;
   const known = status.ages.peers === null ? "" : `, ${joined} of ${status.nodes.length} nodes joined`;
-  const wrong =
-    status.degraded.length === 0
-      ? "nothing is degraded"
-      : `${status.degraded.length} thing${status.degraded.length === 1 ? " is" : "s are"} degraded`;
+  const count = status.degraded.length;
+  const local =
+    count === 0 ? "nothing is degraded" : `${count} thing${count === 1 ? " is" : "s are"} degraded`;
+  const troubled = (status.others ?? []).filter(({ problems }) => problems.length > 0).length;
+  const elsewhere = `${troubled} other host${troubled === 1 ? " has" : "s have"} problems`;
+  const wrong = troubled === 0 ? local : count === 0 ? elsewhere : `${local}, and ${elsewhere}`;
   if (status.ages.quorum === null) {
     const term = status.term === null ? "" : ` (term ${status.term} when last written)`;
     if (status.degraded.some(({ code }) => code === "not_running")) {

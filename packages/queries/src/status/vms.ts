@@ -158,10 +158,17 @@ export function waitingVms(reply: ServiceReply<VmKnowledge> | null, vms: VmsStat
       ...(reason === undefined ? {} : { why: reason.code }),
       ...(node == null ? {} : { node }),
       ...(remedy === undefined ? {} : { remedy }),
+      ...(line !== undefined && isStarting(line, reason) && { isStarting: true }),
     };
     const message = conflict === undefined ? why : why.replace(` ${conflict.remedy}`, "");
     return { code: "machine_waits", message, facts };
   });
+}
+
+function isStarting({ state, troubles }: VmLine, reason: ReceivedReason | undefined): boolean {
+  if (troubles.length > 0) return false;
+  if (reason === undefined) return state === "starting";
+  return reason.code === "VM_WAITS_FOR_ORDER" || reason.code === "VM_START_QUEUED";
 }
 
 /** The remedy for a VM that waits for its disks depends on the VM, so the one for the code is not exact enough. */

@@ -1,11 +1,12 @@
 import { type NodeDirs, type Status, statusOf, takeSnapshot, verdictOf, VERDICTS } from "@quorate/queries";
 import { printable } from "@quorate/contracts";
 import type { CommandResult } from "../../output.ts";
+import { troubledHosts } from "./troubled-hosts.ts";
 
 /** `quorate status --nagios`: one line with performance data after the `|`, and a plug-in's exit code. Never throws. */
 export async function showNagiosStatus(paths: NodeDirs): Promise<CommandResult> {
   try {
-    return nagiosResult(statusOf(await takeSnapshot(paths)));
+    return nagiosResult(statusOf(await takeSnapshot(paths, { asksOthers: true })));
   } catch (error) {
     const text = `QUORATE UNKNOWN - ${oneLine((error as Error).message)}\n`;
     return { json: { state: "UNKNOWN", text }, text, exit: 3 };
@@ -15,7 +16,11 @@ export async function showNagiosStatus(paths: NodeDirs): Promise<CommandResult> 
 export function nagiosResult(status: Status): CommandResult {
   const { degraded, votes, machines, summary } = status;
   const state = verdictOf(status);
-  const reasons = degraded.map(({ message }) => message).join(" ");
+  const elsewhere = troubledHosts(status).flatMap(({ where, problems }) => [
+    where,
+    ...problems.map(({ message }) => message),
+  ]);
+  const reasons = [...degraded.map(({ message }) => message), ...elsewhere].join(" ");
   const figures = [
     ...(votes === null ? [] : [`votes=${votes.present};;;0;${votes.total}`]),
     `degraded=${degraded.length}`,

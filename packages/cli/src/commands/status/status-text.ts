@@ -1,7 +1,15 @@
 /** Formats `quorate status`: the verdict, then the problems with their remedies, then a few lines on the cluster. */
 import { clusterRouteText, type HostNames, printable, type ReceivedReason } from "@quorate/contracts";
-import { groupByCause, type ProblemGroup, type Status, verdictOf } from "@quorate/queries";
+import {
+  groupByCause,
+  isSameStorageFault,
+  type ProblemGroup,
+  startingVms,
+  type Status,
+  verdictOf,
+} from "@quorate/queries";
 import { statusDetails } from "./status-details.ts";
+import { troubledHosts } from "./troubled-hosts.ts";
 
 /** Colours text. Without colour support the text is returned unchanged. */
 export interface Colors {
@@ -26,11 +34,22 @@ export function statusText(status: Status, style: StatusStyle): string {
   const { hosts, colors, isVerbose } = style;
   const groups = groupByCause(status.degraded);
   const verdict = verdictOf(status);
-  const headline = `${verdict}: ${verdictSentence(status, groups.length, hosts)}`;
+  const others = troubledHosts(status).map(({ where, problems }) => ({
+    where,
+    groups: groupByCause(problems),
+  }));
+  const shown = isVerbose ? others : others.slice(0, LISTED_PROBLEMS_LIMIT);
+  const count = others.reduce((sum, each) => sum + each.groups.length, groups.length);
+  const headline = `${verdict}: ${verdictSentence(status, count, hosts)}`;
   const warnings = groupByCause(status.warnings ?? []);
   const blocks = [
     ...(status.maintenance === undefined ? [] : [[printable(status.maintenance.text)]]),
     ...groups.map((group) => groupLines(group, style)),
+    ...shown.map((each) => [
+      printable(each.where),
+      ...each.groups.flatMap((group) => groupLines(group, style)),
+    ]),
+    ...(shown.length < others.length ? [["Further hosts have problems: quorate status --verbose"]] : []),
     ...warnings.map((group) => ["A warning until the upgrade is over:", ...groupLines(group, style)]),
     ...(status.notes === undefined
       ? []
@@ -53,12 +72,13 @@ function verdictSentence(status: Status, problems: number, hosts: HostNames): st
       : `${here} does not report its state. Ask another host about the cluster.`;
   }
   if (status.maintenance?.kind === "shutdown") return "a shutdown is in progress.";
+  if (status.starting === true) return `${here} is starting.`;
   if (status.quorate === "no") return `${here} has no quorum and is suspended.`;
   if (status.leader === null) return `${here} knows no master.`;
   const count = `${problems} problem${problems === 1 ? "" : "s"}`;
   const waiting = status.machines?.waiting.length ?? 0;
-  if (waiting > 0)
-    return `${waiting === 1 ? "1 VM is" : `${waiting} VMs are`} not known to be running; ${count}.`;
+  const state = waiting > startingVms(status) ? "not known to be running" : "starting";
+  if (waiting > 0) return `${waiting === 1 ? "1 VM is" : `${waiting} VMs are`} ${state}; ${count}.`;
   return problems === 0 ? "nothing is degraded." : `the cluster is degraded; ${count}.`;
 }
 
@@ -76,7 +96,10 @@ function groupLines({ causes, related }: ProblemGroup, { colors, isVerbose }: St
   // A waiting VM may need a decision of its own, such as confirm-off. The other related problems end with their cause.
   const needsRemedy = ({ code, facts }: ReceivedReason) =>
     isVerbose || (code === "machine_waits" && facts?.["why"] !== undefined);
-  const alike = Map.groupBy(related, (problem) =>
+  const lost = [...causes, ...related].filter(({ code }) => code === "storage_gone");
+  const isRepetition = (problem: ReceivedReason) => lost.some((each) => isSameStorageFault(each, problem));
+  const news = related.filter((problem) => isVerbose || !isRepetition(problem));
+  const alike = Map.groupBy(news, (problem) =>
     needsRemedy(problem) ? codesOf(problem) + remedy(problem) : codesOf(problem),
   );
   const relatedLines = [...alike.values()].flatMap((problems) => [

@@ -9,7 +9,7 @@ export async function showStatus(
   output: Output,
   isVerbose: boolean,
 ): Promise<CommandResult> {
-  const snapshot = await takeSnapshot(paths);
+  const snapshot = await takeSnapshot(paths, { asksOthers: true });
   const status = statusOf(snapshot);
   const style = { hosts: hostNamesOf(snapshot), colors: colorsFor(output), isVerbose };
   return { json: status, text: statusText(status, style) };

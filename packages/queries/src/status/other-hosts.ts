@@ -1,0 +1,32 @@
+/** Asks the other hosts for their own problems, so that `quorate status` gives the same verdict on each. */
+import { type NodeId, type Problem, QuorateError } from "@quorate/contracts";
+import type { Bus } from "@quorate/runtime";
+import { ASK_LIMIT_MS } from "../bus-client.ts";
+import type { OtherHost } from "./schema.ts";
+
+/** The other host may itself wait for a service that hangs. */
+const HOST_LIMIT_MS = ASK_LIMIT_MS + 500;
+
+const SILENT_HOST: Problem = {
+  code: "service_silent",
+  message: "It does not answer over the bus.",
+  facts: {
+    remedy: "If it lasts, run `quorate status` there, and check the bus port (TCP 5407 by default).",
+  },
+};
+
+export async function askOtherHost(bus: Pick<Bus, "request">, node: NodeId): Promise<OtherHost> {
+  try {
+    const { problems, gaps } = await bus.request("supervisor", "status", node, {}, HOST_LIMIT_MS);
+    return { node, answers: true, problems, gaps };
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    // The supervisor of an older version does not know the request, and one that restarts is back in a moment.
+    const alive =
+      error.code === "BUS_UNREACHABLE"
+        ? await bus.request("membership", "status", node, {}, ASK_LIMIT_MS).catch(() => null)
+        : null;
+    const problems = alive === null ? [SILENT_HOST] : [];
+    return { node, answers: false, problems, gaps: [] };
+  }
+}
