@@ -54,6 +54,6 @@ export function evaluateOperatorFile(
   }
   const message =
     `${fileName} was edited and differs from the running configuration (version ${ref.version}), which stays in force. ` +
-    `To put it in force: quorate config apply ${fileName}. To discard the changes: quorate config show > ${fileName}`;
+    `Put it in force with \`quorate config apply ${fileName}\`, or discard the changes: quorate config show > ${fileName}`;
   return { write: false, note: { code: "FILE_OFFERED", message, facts: { runningVersion: ref.version } } };
 }

@@ -12,6 +12,7 @@ export {
   START_SCRIPT,
   STOP_SCRIPT,
 } from "./plan/scripts/node-change.ts";
+export { answerOf } from "./plan/check/without-ssh.ts";
 export { checkCluster, type Unanswered } from "./plan/check/cluster.ts";
 export { cutScript, UNCUT_SCRIPT } from "./plan/scripts/network-cut.ts";
 export { saveNotifyFileScript } from "./plan/scripts/notify-file.ts";

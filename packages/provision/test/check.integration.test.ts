@@ -166,7 +166,7 @@ describe("the check of a running cluster", () => {
       }
     });
     expect(checkCluster(checked).map(({ what }) => what)).toEqual([
-      "(host-3) could not be checked: no route",
+      "could not be checked: no route",
       "If one more host fails, everything stops: 2 of 3 votes are present and 2 are needed.",
     ]);
   });
@@ -227,6 +227,34 @@ describe("the check of a running cluster", () => {
     expect(unreached).toMatchObject([{ code: "HOST_UNREACHABLE", host: "10.0.0.3", isFatal: true }]);
     const unanswered = [{ host: "b", node: 2, question: "plan" as const }];
     expect(checkCluster({ ...checkedAfter(), unanswered })).toMatchObject([{ host: "b", isFatal: true }]);
+  });
+
+  it("lets a host without ssh answer for itself, and notes what was not checked", () => {
+    const withoutSsh = (answers: boolean, ...messages: string[]) =>
+      checkCluster(
+        checkedAfter((hosts) => {
+          hosts.delete("c");
+          const degraded = messages.map((message) => ({ code: "X", message, remedy: "Fix it." }));
+          const others = [{ node: 3, answers, degraded }];
+          edited("a", ({ status }) => ({ status: status && { ...status, others } }))(hosts);
+        }),
+      );
+    const note = { code: "HOST_UNREACHABLE", host: "10.0.0.3", isFatal: false };
+    expect(withoutSsh(true)).toMatchObject([{ ...note, what: mentioning("no route", "ports") }]);
+    expect(withoutSsh(false)).toMatchObject([{ ...note, what: mentioning("not checked") }]);
+    expect(withoutSsh(true, "Full.")).toMatchObject([
+      { host: note.host, what: "says: Full.", isFatal: true },
+      note,
+    ]);
+  });
+
+  it("does not count the votes of unchecked hosts as absent", () => {
+    const checked = checkedAfter((hosts) => {
+      hosts.delete("b");
+      hosts.delete("c");
+      edited("a", () => ({ status: null }))(hosts);
+    });
+    expect(checkCluster(checked).map(({ code }) => code)).not.toContain("NOT_QUORATE");
   });
 
   it("reports a closed port with its direction, and a token that is too short", () => {

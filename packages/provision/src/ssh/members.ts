@@ -24,13 +24,14 @@ const LOCAL_HOST = "localhost";
 
 /**
  * Connects to the named hosts, reads the node list from them, and connects to the other nodes by the names that
- * `chooseSshNames` picks. With `isAlone` only this host is contacted. Throws QuorateError if none of the named hosts is
+ * `chooseSshNames` picks. With `isAlone` only this host is contacted. With `namesOwnHost`, its name is picked like
+ * the others', and is not simply its address. `mayAsk` lets ssh prompt for the hosts that were not named. Throws QuorateError if none of the named hosts is
  * a node.
  */
 export async function findMembers(
   connections: Connections,
   named: readonly string[],
-  { isAlone = false, retestsHook = false } = {},
+  { isAlone = false, retestsHook = false, namesOwnHost = false, mayAsk = process.stdin.isTTY } = {},
 ): Promise<Members> {
   const first = named.length === 0 ? [LOCAL_HOST] : named;
   const known = await InspectedHosts.inspect(connections, first, {
@@ -45,10 +46,11 @@ export async function findMembers(
   const [, user = ""] = /^([^@]+@)/.exec(named[0] ?? "") ?? [];
   const { nodes, clusterIps, managedService } = listed.config;
   const namedAs = (id: number) => [...known.hosts].find(([, facts]) => facts.nodeEnv === id)?.[0];
-  const others = isAlone ? [] : nodes.filter(({ id }) => namedAs(id) === undefined);
+  const typedAs = (id: number) => (namesOwnHost && namedAs(id) === LOCAL_HOST ? undefined : namedAs(id));
+  const others = isAlone ? [] : nodes.filter(({ id }) => typedAs(id) === undefined);
   const chosen = await chooseSshNames(connections, others, sshNamesOf(known.hosts), user);
   const nameOf = ({ id, addresses }: (typeof nodes)[number]) => {
-    const host = namedAs(id) ?? chosen.get(id);
+    const host = typedAs(id) ?? chosen.get(id);
     return host === undefined || host === LOCAL_HOST ? `${user}${addresses[0]}` : host;
   };
   const inspectOptions: InspectionOptions = {
@@ -57,10 +59,15 @@ export async function findMembers(
   };
   const own = known.hosts.get(LOCAL_HOST)?.nodeEnv;
   const asked = isAlone ? nodes.filter(({ id }) => id === own) : nodes;
-  const found = await InspectedHosts.inspect(connections, asked.map(nameOf), {
-    ...inspectOptions,
-    retestsHook,
-  });
+  const found = await InspectedHosts.inspect(
+    connections,
+    asked.map(nameOf),
+    {
+      ...inspectOptions,
+      retestsHook,
+    },
+    mayAsk,
+  );
   const cluster = clusterIn(found.hosts.size === 0 ? known.hosts : found.hosts);
   const members = cluster.config.nodes.map((node): Member => {
     const host = hostOf(cluster, node, found.hosts) ?? nameOf(node);
@@ -98,9 +105,10 @@ class InspectedHosts {
     connections: Connections,
     names: readonly string[],
     options: InspectionOptions,
+    mayAsk = process.stdin.isTTY,
   ): Promise<InspectedHosts> {
     const found = new InspectedHosts();
-    const ends = await connections.reach(names, process.stdin.isTTY);
+    const ends = await connections.reach(names, mayAsk);
     await Promise.all(ends.map((end, index) => found.#add(names[index] ?? "", end, options)));
     return found;
   }

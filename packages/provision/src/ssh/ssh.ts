@@ -301,8 +301,9 @@ export async function sshSettings(name: string): Promise<Map<string, string>> {
 async function isThisHost(name: string): Promise<boolean> {
   const settings = await sshSettings(name);
   const value = (key: string) => settings.get(key);
-  if (value("port") !== "22" || value("proxyjump") !== undefined || value("proxycommand") !== undefined)
-    return false;
+  // Without an ssh client there are no settings.
+  const port = settings.size === 0 ? "22" : value("port");
+  if (port !== "22" || value("proxyjump") !== undefined || value("proxycommand") !== undefined) return false;
   const own = hostAddresses();
   const found = await lookup(value("hostname") ?? name, { all: true }).catch(() => []);
   return found.some(({ address }) => own.includes(address) || /^127\.|^::1$/.test(address));

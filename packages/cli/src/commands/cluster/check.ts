@@ -1,11 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { EXIT_CODES } from "@quorate/contracts";
 import {
+  answerOf,
   type ConnectProbe,
   connectProbeScript,
   checkCluster,
   type Finding,
-  findingSentence,
   type VmPlan,
   type Member,
   readConnectProbe,
@@ -21,6 +21,7 @@ import { LeaseLapsesSchema } from "@quorate/queries";
 import type { Output, CommandResult } from "../../output.ts";
 import { withSession } from "../../ssh-session.ts";
 import { lapsesSummary } from "../node/lapses.ts";
+import { checkText, hostLabels } from "./check-text.ts";
 
 /** Inspects all hosts of a running cluster for anything that would break the next failover. */
 export async function check(
@@ -30,7 +31,12 @@ export async function check(
 ): Promise<CommandResult> {
   return withSession(options, output, async ({ connections, print }) => {
     print("Checking the hosts of the cluster; this takes some seconds…\n");
-    const found = await findMembers(connections, named, { retestsHook: true });
+    // The nodes answer over the bus, so nobody is asked for the password of a host that was not named.
+    const found = await findMembers(connections, named, {
+      retestsHook: true,
+      namesOwnHost: true,
+      mayAsk: false,
+    });
     const { cluster, members } = found;
     const unanswered: Unanswered[] = [];
     const plans = cluster.config.machines === undefined ? [] : await askForPlans(found, unanswered);
@@ -47,7 +53,7 @@ export async function check(
     // A cluster without an address may be on trial, where a quiet week is news too.
     const history = leases.flatMap((each) =>
       each.lapses.length > 0 || cluster.config.clusterIps.length === 0
-        ? `Past   ${each.host} ${lapsesSummary(each)}\n`
+        ? `Past   ${hostLabels(members)(each.host)} ${lapsesSummary(each)}\n`
         : [],
     );
     const isFaulty = findings.some(({ isFatal }) => isFatal);
@@ -60,7 +66,7 @@ export async function check(
         findings,
         leases,
       },
-      text: history.join("") + report(cluster.config.clusterName, members, findings),
+      text: history.join("") + checkText(cluster.config.clusterName, members, findings),
       exit: isFaulty ? EXIT_CODES.error : EXIT_CODES.ok,
     };
   });
@@ -88,11 +94,15 @@ async function askForLapses(found: Members) {
   return (await Promise.all(answers)).flat();
 }
 
-/** Asks each host where its VMs would go if that host failed. */
+/** Asks where each host's VMs would go if that host failed. The master answers, so any host can ask for another. */
 async function askForPlans(found: Members, unanswered: Unanswered[]): Promise<VmPlan[]> {
+  const { members, shells } = found;
+  const inspected = running(found);
+  const withoutSsh = members.filter((each) => each.facts === null && answerOf(each, members) !== undefined);
+  const proxy = shells.get(inspected.find(({ facts }) => facts?.status?.others !== undefined)?.host ?? "");
   const plans = await Promise.all(
-    running(found).map(async ({ node, host }) => {
-      const reply = await found.shells.get(host)?.run(`quorate plan --json --if 'node ${node.id} down'`);
+    [...inspected, ...withoutSsh].map(async ({ node, host }) => {
+      const reply = await (shells.get(host) ?? proxy)?.run(`quorate plan --json --if 'node ${node.id} down'`);
       const plan = readVmPlan(host, reply?.stdout ?? "");
       if (plan === null) unanswered.push({ host, node: node.id, question: "plan" });
       return plan;
@@ -117,24 +127,4 @@ async function callEachOther(found: Members, unanswered: Unanswered[]): Promise<
     }),
   );
   return new Map(calls.flatMap(([host, reply]) => (reply === null ? [] : [[host, reply]])));
-}
-
-function report(cluster: string, members: readonly Member[], findings: readonly Finding[]): string {
-  const seen = members.filter(({ facts }) => facts !== null).length;
-  const groups = Map.groupBy(findings, ({ isFatal, remedy }) => `${isFatal} ${remedy}`);
-  const faults = findings.filter(({ isFatal }) => isFatal).length;
-  const end =
-    faults === 0
-      ? "no problems found"
-      : `${faults} problem${faults === 1 ? "" : "s"} to fix before the next failover`;
-  return `${[...groups.values()].flatMap(groupLines).join("")}${cluster}: ${seen} of ${members.length} hosts checked; ${end}.\n`;
-}
-
-/** Findings with the same remedy are followed by it once. */
-function groupLines(alike: readonly Finding[]): string[] {
-  const separator = alike.length === 1 ? " " : "\n       ";
-  return alike.map((finding) => {
-    const remedy = finding === alike.at(-1) ? separator + finding.remedy : "";
-    return `${finding.isFatal ? "Fault" : "Note "}  ${findingSentence(finding)}${remedy}\n`;
-  });
 }

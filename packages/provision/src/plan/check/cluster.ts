@@ -7,6 +7,7 @@ import { type AddFinding, findHost, type InspectedHost } from "./host.ts";
 import { suggestedToken, slackMs } from "../probes/link-findings.ts";
 import { findRings } from "./rings.ts";
 import type { VmPlan } from "./vm-plan.ts";
+import { answerOf, findUninspected } from "./without-ssh.ts";
 import { hasLostKey, type Member, type RunningCluster } from "../members.ts";
 import type { Finding } from "../spec.ts";
 
@@ -38,21 +39,10 @@ export function checkCluster(checked: Checked): Finding[] {
     findings.push({ code, host, what, remedy, isFatal: false });
   const { cluster, members } = checked;
   const hosts = new HostNames(cluster.config.nodes);
-  // A finding begins with the host's name for ssh, which may be a bare address.
-  const alias = (host: string, id: number) => (hosts.of(id) === host ? "" : `(${hosts.of(id)}) `);
   const inspected = members.flatMap(({ node, host, facts }): InspectedHost[] =>
     facts === null ? [] : [{ node, host, facts }],
   );
-  for (const { node, host, problem } of members) {
-    if (problem === null) continue;
-    const remedy = `Everything else was checked without it. Check that ssh reaches it, or give its name for ssh: quorate check HOST…`;
-    fault(
-      "HOST_UNREACHABLE",
-      host,
-      `${alias(host, node.id)}could not be checked: ${problem.replace(/\.$/, "")}`,
-      remedy,
-    );
-  }
+  findUninspected(members, fault, note);
   for (const { host, node, question } of checked.unanswered ?? []) {
     const [what, remedy] =
       question === "plan"
@@ -64,13 +54,13 @@ export function checkCluster(checked: Checked): Finding[] {
             "whether it reaches the other hosts",
             "Run quorate check again. If this stays, run there: quorate links",
           ];
-    fault("TOOL_FAILED", host, `${alias(host, node)}could not be checked for ${what}`, remedy);
+    fault("TOOL_FAILED", host, `could not be checked for ${what}`, remedy);
   }
   for (const member of inspected) {
     findHost(cluster, member, fault, note);
     findCertificates(member, fault);
   }
-  findDegraded(inspected, fault);
+  findDegraded(members, fault);
   findVotes(cluster, members, inspected, fault, note);
   findCalls(checked, inspected, fault, note);
   findRings(cluster.config, inspected, note);
@@ -89,20 +79,19 @@ export function checkCluster(checked: Checked): Finding[] {
 }
 
 /** Reports each distinct problem once, with all the hosts that have it. */
-function findDegraded(inspected: readonly InspectedHost[], fault: AddFinding): void {
+function findDegraded(members: readonly Member[], fault: AddFinding): void {
   const problems = new Map<string, { hosts: string[]; remedy: string | null }>();
-  for (const { host, facts } of inspected) {
-    for (const { message, remedy } of [
-      ...(facts.status?.degraded ?? []),
-      ...(facts.status?.fencingNotes ?? []),
-    ]) {
+  for (const member of members) {
+    const { host, facts } = member;
+    const status = facts === null ? answerOf(member, members) : facts.status;
+    for (const { message, remedy } of [...(status?.degraded ?? []), ...(facts?.status?.fencingNotes ?? [])]) {
       const known = problems.get(message) ?? { hosts: [], remedy };
       if (!known.hosts.includes(host)) problems.set(message, { ...known, hosts: [...known.hosts, host] });
     }
   }
   for (const [message, { hosts, remedy }] of problems) {
-    const help = remedy ?? "Run there: quorate status. See also troubleshoot.md, What may be degraded.";
-    fault("TOOL_FAILED", hosts.join(", "), `says: ${message.replace(/\.$/, "")}`, help);
+    const help = remedy ?? "Run there: quorate status";
+    fault("TOOL_FAILED", hosts.join(", "), `says: ${message}`, help);
   }
 }
 
@@ -114,7 +103,9 @@ function findVotes(
   note: AddFinding,
 ): void {
   const views = inspected.flatMap(({ facts }) => (facts.status === null ? [] : [facts.status.members]));
-  const view = views.toSorted((left, right) => right.length - left.length)[0] ?? [];
+  const [view] = views.toSorted((left, right) => right.length - left.length);
+  // No inspected host runs Quorate, which says nothing about the others.
+  if (view === undefined) return;
   const present = votersOf(config).nodes.flatMap(({ id, votes }) => (view.includes(id) ? votes : []));
   const sum = present.reduce((total, votes) => total + votes, 0);
   const toleratesFailure = sum - Math.max(0, ...present) >= config.quorumVotes;
@@ -173,7 +164,7 @@ function findDifferences(inspected: readonly InspectedHost[], fault: AddFinding,
   const versions = new Set(inspected.map(({ facts }) => facts.version));
   if (versions.size > 1) {
     const each = inspected.map(({ host, facts }) => `${host} ${facts.version ?? "none"}`).join(", ");
-    const remedy = "Finish the upgrade: quorate upgrade FILE. Or go back: quorate upgrade --back";
+    const remedy = "Finish the upgrade with `quorate upgrade FILE`, or go back: quorate upgrade --back";
     note("USAGE", null, `The hosts have different versions of Quorate: ${each}.`, remedy);
   }
   findOwnKeys(inspected, fault, note);

@@ -1,6 +1,6 @@
 /** The checks that concern a single host of a running cluster. */
 import { type ErrorCode, installCommand, type NodeConfig, quotedForShell } from "@quorate/contracts";
-import type { HostFacts } from "../inspect/facts.ts";
+import type { HostFacts, NodeFaults } from "../inspect/facts.ts";
 import type { RunningCluster } from "../members.ts";
 import { uplinksOf } from "../rings/uplinks.ts";
 import { hasLibvirt } from "../vm-management.ts";
@@ -53,14 +53,7 @@ export function findHost(
       "runs Pacemaker, now or after a boot",
       "Before Quorate manages a VM or an address, follow from-pacemaker.md in the manual.",
     );
-  if (facts.status?.startGuardGap !== undefined)
-    note("STATE_MISSING", host, "has no start guard that is known to work", facts.status.startGuardGap);
-  if (facts.status?.migrationGap !== undefined)
-    note("STATE_MISSING", host, "cannot live-migrate its VMs", facts.status.migrationGap);
-  if (facts.status?.snapshotGap !== undefined)
-    note("STATE_MISSING", host, "cannot make snapshots of all stopped VMs", facts.status.snapshotGap);
-  for (const { name, detail } of facts.status?.renewalGaps ?? [])
-    note("STATE_MISSING", host, `has no ${name} in force`, detail);
+  if (facts.status !== null) findGaps(host, facts.status, note);
   if (facts.drbdModule?.startsWith("8.4.") === false) {
     const what = `has the module of DRBD ${facts.drbdModule} installed: after a boot, its copies of replicated disks do not attach`;
     fault("TOOL_MISSING", host, what, "Quorate needs the kernel's own DRBD 8.4: apt-get remove drbd-dkms");
@@ -78,6 +71,16 @@ export function findHost(
   }
   if (cluster.config.machines !== undefined && hasLibvirt(facts)) findSpanningTree(member, note);
   if (member.node.prio > 0) findEligibility(cluster, member, fault, note);
+}
+
+export function findGaps(host: string, faults: NodeFaults, note: AddFinding): void {
+  const { startGuardGap, migrationGap, snapshotGap, renewalGaps = [] } = faults;
+  if (startGuardGap !== undefined)
+    note("STATE_MISSING", host, "has no start guard that is known to work", startGuardGap);
+  if (migrationGap !== undefined) note("STATE_MISSING", host, "cannot live-migrate its VMs", migrationGap);
+  if (snapshotGap !== undefined)
+    note("STATE_MISSING", host, "cannot make snapshots of all stopped VMs", snapshotGap);
+  for (const { name, detail } of renewalGaps) note("STATE_MISSING", host, `has no ${name} in force`, detail);
 }
 
 /** libvirt runs STP on its private bridges too, but with the shortest delay, and no guest migrates on one with its connections. */

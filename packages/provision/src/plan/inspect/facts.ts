@@ -52,6 +52,18 @@ export interface NodeState {
   ref: ConfigRef | null;
 }
 
+/** What a node says about itself over the bus, as another host's `quorate status` passes it on. */
+export interface NodeAnswer extends NodeFaults {
+  node: number;
+  /** False if it is silent on the bus, or has an older version. */
+  answers: boolean;
+}
+
+export type NodeFaults = Pick<
+  ClusterStatus,
+  "degraded" | "startGuardGap" | "migrationGap" | "snapshotGap" | "renewalGaps"
+>;
+
 export interface ClusterStatus {
   summary: string;
   cluster: string;
@@ -72,6 +84,7 @@ export interface ClusterStatus {
   snapshotGap?: string | undefined;
   /** What the processes that renew leases lack, each with its cause and remedy. */
   renewalGaps?: { name: string; detail: string }[];
+  others?: NodeAnswer[];
 }
 
 export interface HostFacts {

@@ -11,11 +11,19 @@ import {
 } from "@quorate/contracts";
 import { decodeText, limitedTokenNames } from "@quorate/corosync-conf";
 import { z } from "zod";
-import type { ClusterStatus, HostFacts, Listener, NodeState, Unit } from "./facts.ts";
+import type { ClusterStatus, HostFacts, Listener, NodeState, Unit, NodeFaults } from "./facts.ts";
 import { InterfacesSchema, readInterfaces } from "./interfaces.ts";
 import { readSshNames } from "../ssh-names.ts";
 
 const RENEWAL_GUARANTEES = ["real-time scheduling", "protected memory", "extension thread"];
+
+const ProblemsSchema = z.array(
+  z.object({
+    code: z.string(),
+    message: z.string(),
+    facts: z.object({ remedy: z.string().optional(), node: z.unknown().optional() }).optional(),
+  }),
+);
 
 const StatusSchema = z.object({
   summary: z.string(),
@@ -34,13 +42,17 @@ const StatusSchema = z.object({
     })
     .nullish(),
   guarantees: z.array(z.object({ name: z.string(), inForce: z.boolean(), detail: z.string() })).optional(),
-  degraded: z.array(
-    z.object({
-      code: z.string(),
-      message: z.string(),
-      facts: z.object({ remedy: z.string().optional(), node: z.unknown().optional() }).optional(),
-    }),
-  ),
+  degraded: ProblemsSchema,
+  others: z
+    .array(
+      z.object({
+        node: z.number(),
+        answers: z.boolean(),
+        problems: ProblemsSchema,
+        gaps: z.array(z.object({ name: z.string(), detail: z.string() })),
+      }),
+    )
+    .optional(),
 });
 
 /**
@@ -153,8 +165,6 @@ function withoutDigestLine(text: string): string {
 function readStatus(text: string, document: string | null): ClusterStatus | null {
   const status = readJson(StatusSchema, text);
   if (status === null) return null;
-  const gapOf = (guarantee: string) =>
-    status.guarantees?.find(({ name, inForce }) => name === guarantee && !inForce)?.detail;
   return {
     summary: status.summary,
     cluster: status.cluster,
@@ -171,13 +181,30 @@ function readStatus(text: string, document: string | null): ClusterStatus | null
       ...limitedTokenNames(document ?? "").map(limitedTokenInUse),
     ],
     fencingNotes: status.machines?.fencingNotes ?? [],
+    ...faultsOf(
+      status.degraded,
+      (status.guarantees ?? []).filter(({ inForce }) => !inForce),
+    ),
+    ...(status.others && {
+      others: status.others.map(({ problems, gaps, ...other }) => ({
+        ...other,
+        ...faultsOf(problems, gaps),
+      })),
+    }),
+  };
+}
+
+function faultsOf(
+  problems: z.infer<typeof ProblemsSchema>,
+  gaps: readonly { name: string; detail: string }[],
+): NodeFaults {
+  const gapOf = (guarantee: string) => gaps.find(({ name }) => name === guarantee)?.detail;
+  return {
     startGuardGap: gapOf("start guard"),
     migrationGap: gapOf("live migration"),
     snapshotGap: gapOf("snapshots"),
-    renewalGaps: (status.guarantees ?? []).filter(
-      ({ name, inForce }) => RENEWAL_GUARANTEES.includes(name) && !inForce,
-    ),
-    degraded: status.degraded.map(({ code, message, facts }) => {
+    renewalGaps: gaps.filter(({ name }) => RENEWAL_GUARANTEES.includes(name)),
+    degraded: problems.map(({ code, message, facts }) => {
       const about = typeof facts?.node === "number" ? { node: facts.node } : {};
       return { code, message, remedy: facts?.remedy ?? null, ...about };
     }),
