@@ -32,9 +32,18 @@ describe.runIf(process.arch === "x64")("VMs on hosts that ran 7fccb395", { timeo
     expect(logs.join("").match(/VM_LEASE_LAPSED|VM_GATE_LATE|TABLES_LOST/g)).toBeNull();
   }
 
+  /** The users of each host's nats-server and membership. */
+  async function users(): Promise<string[]> {
+    const pids = "$(cut -d ' ' -f 1 /run/quorate/pids/nats-server.pid /run/quorate/pids/membership.pid)";
+    return [...new Set(await bed.onAll(`for pid in ${pids}; do ps -o user:32= -p $pid; done | xargs`))].map(
+      (line) => line.trim(),
+    );
+  }
+
   async function upgrade(): Promise<void> {
     await bed.first.run("quorate upgrade ~/quorate.deb --yes", LONG);
     await expect.poll(graces, POLL).toEqual([true, true, true]);
+    expect(await users()).toEqual(["quorate-bus quorate-membership"]);
     await expectUndisturbed();
   }
 
@@ -53,9 +62,17 @@ describe.runIf(process.arch === "x64")("VMs on hosts that ran 7fccb395", { timeo
     await expectUndisturbed();
   });
 
+  it("stay on this version while a token has an expiry", async () => {
+    await bed.first.run("quorate token create anna --expires 1h");
+    const { code, stdout, stderr } = await bed.first.try("quorate upgrade --back --yes", LONG);
+    expect([code === 0, stdout + stderr]).toEqual([false, expect.stringContaining("quorate token")]);
+    await bed.first.run("quorate token revoke anna");
+  });
+
   it("lose the grace before upgrade --back installs that release", async () => {
     await bed.first.run("quorate upgrade --back --yes", LONG);
     for (const version of await bed.onAll("quorate --version")) expect(version).toContain("7fccb395");
+    expect(await users()).toEqual(["root root"]);
     expect(await graces()).toEqual([false, false, false]);
     await expectUndisturbed();
   });
@@ -72,6 +89,9 @@ describe.runIf(process.arch === "x64")("VMs on hosts that ran 7fccb395", { timeo
     const before = await renewals();
     await old.run(INSTALL_RELEASED, LONG);
     await expect.poll(renewals, POLL).toBeGreaterThan(before);
+    expect(await bed.first.try("quorate token create anna --role vm-operator")).not.toMatchObject({
+      code: 0,
+    });
     await expectUndisturbed();
     expect(await graces()).toEqual([false, false, false]);
   });
