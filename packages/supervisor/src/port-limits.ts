@@ -13,6 +13,7 @@ import { findTool } from "./programs.ts";
 import { serverUsers } from "./users.ts";
 
 const TABLE = "inet quorate_ports";
+const VM_GATES = "inet quorate_machines";
 const REMOVAL = `table ${TABLE}\ndelete table ${TABLE}\n`;
 /** The server ends a connection without a login after at most 5 s, so each rule lets at most 70 of them wait. */
 const OVER_LIMIT = "limit rate over 10/second burst 20 packets drop";
@@ -23,7 +24,7 @@ const POLL_MS = 30_000;
 const NFT_LIMIT_MS = 5000;
 
 export interface LimitedPorts {
-  readonly config: Pick<ClusterConfig, "routePort" | "nodes">;
+  readonly config: Pick<ClusterConfig, "routePort" | "nodes" | "clusterIps" | "managedService">;
   readonly busPort: number;
   readonly healthBase: number;
   readonly users: Users | undefined;
@@ -75,9 +76,14 @@ export function keepPortLimits(wanted: () => LimitedPorts, logger: Logger): { en
   let problem = "";
   const reconcile = async () => {
     try {
-      const rules = portLimitRules(wanted());
-      if (rules === loaded && (await nft(`list table ${TABLE}`).catch(() => false))) return;
-      await nft(rules);
+      const ports = wanted();
+      const tables = await nft("list tables");
+      // A trial manages nothing, and promises to load no table.
+      const { clusterIps, managedService } = ports.config;
+      const isTrial = clusterIps.length === 0 && managedService.kind === "none" && !tables.includes(VM_GATES);
+      const rules = isTrial ? REMOVAL : portLimitRules(ports);
+      const isLoaded = tables.includes(TABLE);
+      if (isTrial ? isLoaded : !isLoaded || rules !== loaded) await nft(rules);
       [loaded, problem] = [rules, ""];
     } catch (error) {
       const { message, stderr } = error as Error & { stderr?: string };
@@ -92,12 +98,11 @@ export function keepPortLimits(wanted: () => LimitedPorts, logger: Logger): { en
     async end() {
       clearInterval(poll);
       await inFlight;
-      await nft(REMOVAL).catch(() => false);
+      if (loaded !== REMOVAL) await nft(REMOVAL).catch(() => "");
     },
   };
 }
 
-async function nft(commands: string): Promise<true> {
-  await promisify(execFile)(findTool("nft"), [commands], { timeout: NFT_LIMIT_MS });
-  return true;
+async function nft(commands: string): Promise<string> {
+  return (await promisify(execFile)(findTool("nft"), [commands], { timeout: NFT_LIMIT_MS })).stdout;
 }
