@@ -8,6 +8,7 @@ export type { FilterAnswer, FilterReading, KernelFilter, NewPermit } from "./gat
 export type { GateElements, OnRenewed } from "./gate/nft-extension.ts";
 export { LeaseGate } from "./gate/lease-gate.ts";
 export { createRealGate } from "./gate/real-gate.ts";
+export { removeGates } from "./removal/remove-gates.ts";
 export type { Announcer } from "./announcer/announcer.ts";
 export { createRealAnnouncer } from "./announcer/real-announcer.ts";
 export type { Carrier } from "./carrier/carrier.ts";

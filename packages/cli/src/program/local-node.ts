@@ -7,7 +7,7 @@ import { beginCluster } from "../commands/cluster/first-host.ts";
 import { initNode } from "../commands/node/init.ts";
 import { showLapses } from "../commands/node/lapses.ts";
 import { selfTest } from "../commands/node/self-test.ts";
-import { loadGates } from "../commands/node/load-gates.ts";
+import { loadGates, removeGates } from "../commands/node/gates.ts";
 import { prepareRemoval } from "../commands/node/prepare-removal.ts";
 import type { Output } from "../output.ts";
 import { addNodeRun, type LocalNodeOptions, withLocalNodeOptions } from "./node-run.ts";
@@ -60,11 +60,13 @@ export function addOwnNode(program: Command, node: Command, output: Output, setA
     .summary("make sure that no VM needs Quorate here")
     .description(
       "drain this host, or refuse if removing Quorate from it would harm a VM; the package runs this",
-    );
-  setAction(removal, (options) =>
-    prepareRemoval(options, (text) => {
+    )
+    .option("--remove-gates", "once the node is stopped: remove its packet filters instead");
+  setAction(removal, async (options) => {
+    if (removal.opts<{ removeGates?: boolean }>().removeGates === true) return removeGates(options);
+    return await prepareRemoval(options, (text) => {
       if (options.json !== true) output.write(text);
-    }),
-  );
+    });
+  });
   addNodeRun(node);
 }

@@ -9,7 +9,7 @@ const PROCESSES_DIRECTORY = "/run/libvirt/qemu";
 const DAEMON_FILE = "driver.pid";
 const DAEMONS = ["libvirtd", "virtqemud"];
 /** In a container, /proc shows only the container's processes, so deploy/compose mounts the host's at /host/proc. */
-const PROC = existsSync("/host/proc/self") ? "/host/proc" : "/proc";
+export const PROC = existsSync("/host/proc/self") ? "/host/proc" : "/proc";
 
 /** An unmanaged VM: one that was started outside Quorate, as libvirt's shared user. */
 export interface UnmanagedVm {

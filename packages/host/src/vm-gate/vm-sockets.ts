@@ -127,6 +127,14 @@ export class RealVmSockets implements VmSockets {
       .map(({ user, address, port }) => ({ user, address, port }));
   }
 
+  /** Returns the addresses to which the kernel still has to send data of a process that has ended. Throws TOOL_FAILED. */
+  async orphanPeers(): Promise<readonly string[]> {
+    // The FIN counts as a byte.
+    return (await this.#list()).flatMap(({ state, inode, waitingBytes, address }) =>
+      inode === 0 && state !== "ESTAB" && waitingBytes > 1 ? address : [],
+    );
+  }
+
   async #list(): Promise<readonly Connection[]> {
     const text = await this.#ss(["-Htne", "state", "connected"]);
     return text

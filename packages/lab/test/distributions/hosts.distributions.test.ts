@@ -185,6 +185,7 @@ describe.runIf(process.arch === "x64").each(VARIANTS)(
     it("moves the VM away before its package is removed", async () => {
       await bed.first.run(own.remove, LONG);
       expect(await bed.first.run("virsh -q list --all; ls /etc/libvirt/hooks/qemu.d")).toBe("");
+      expect(await bed.first.run("nft list tables")).not.toMatch(/ quorate(_machines)?$/m);
       await expect
         .poll(() => jsonOf(bed.hosts.host(4), "quorate vm show web1"), POLL)
         .toMatchObject({ state: "running" });

@@ -189,8 +189,8 @@ rm ${SPARE[0]}; lvremove --yes ${SPARE[1]}`,
   it("leaves them running and writing through a purge, and the removal of the reservation", async () => {
     for (const host of bed.hosts) await host.run("dpkg --purge quorate");
     for (const { vm } of VMS) await first.run(write(vm, 3, "0"));
-    await first.run(`nft delete table inet quorate_machines
-path=$(lsblk --noheadings --list --paths --inverse --output NAME /dev/vms/web1 | tail -n 1)
+    expect(await first.run("nft list tables")).not.toMatch(/ quorate(_machines)?$/m);
+    await first.run(`path=$(lsblk --noheadings --list --paths --inverse --output NAME /dev/vms/web1 | tail -n 1)
 for key in $(sg_persist --read-keys $path | grep '^ *0x'); do sg_persist --out --clear --param-rk=$key $path && break; done
 sg_turs $path || true; sg_persist --read-reservation $path | grep NO`);
     for (const { vm } of VMS) await first.run(write(vm, 4, "1M"));
