@@ -30,7 +30,7 @@ const OTHERS_WAIT_US = 10_000_000;
 export function departureOf(
   host: VmHostState,
   relocator: RelocatorState,
-  { nodes, quorumVotes }: Pick<ClusterConfig, "nodes" | "quorumVotes">,
+  { nodes, quorumVotes, hasWitness }: Pick<ClusterConfig, "nodes" | "quorumVotes"> & { hasWitness?: boolean },
   nowUs: number,
 ): Departure {
   const { leaving, config } = host;
@@ -53,7 +53,7 @@ export function departureOf(
   if (nowUs < leaving.sinceUs + config.tokenUs) return { left, waits: null, mayGo: false };
   const staying = members.filter((node) => !isLeaving({ state: relocator }, node));
   const votes = nodes.filter(({ id }) => staying.includes(id)).reduce((sum, each) => sum + each.votes, 0);
-  if (votes >= quorumVotes) return { left, waits: null, mayGo: true };
+  if (votes + (hasWitness === true ? 1 : 0) >= quorumVotes) return { left, waits: null, mayGo: true };
   const isNext = nowUs < leaving.sinceUs + OTHERS_WAIT_US;
   const dependent = busy.filter((node) => isNext || !staying.includes(node));
   if (dependent.length === 0) return { left, waits: null, mayGo: true };

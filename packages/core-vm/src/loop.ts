@@ -151,7 +151,8 @@ export class VmsLoop {
     const isNew = this.#host.leaving === null;
     this.toHost({ kind: "leave", leftUs, ...how });
     if (isNew) this.#deps.reportChanged();
-    return departureOf(this.#host, this.#relocator, votes, this.#deps.nowUs());
+    const hasWitness = this.#quorum?.view.members.some(({ node }) => node === this.#quorum?.witness) === true;
+    return departureOf(this.#host, this.#relocator, { ...votes, hasWitness }, this.#deps.nowUs());
   }
 
   /**

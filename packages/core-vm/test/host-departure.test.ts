@@ -83,7 +83,11 @@ describe("the departure of a host", () => {
     quorumVotes: 2,
   };
   /** Returns the departure of node 1, which has no VM left, given these reports from the other hosts. */
-  const ask = (others: Record<NodeId, { leaving?: boolean; busy?: boolean }>, seconds = 1) => {
+  const ask = (
+    others: Record<NodeId, { leaving?: boolean; busy?: boolean }>,
+    seconds = 1,
+    hasWitness = false,
+  ) => {
     const bench = running();
     bench.copies = [];
     bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
@@ -111,7 +115,7 @@ describe("the departure of a host", () => {
       cluster: { revision: 1, reports, replica: [] },
       quorumStatus,
     };
-    return departureOf(bench.state, relocator, votes, bench.nowUs);
+    return departureOf(bench.state, relocator, { ...votes, hasWitness }, bench.nowUs);
   };
 
   it("waits for its own VMs", () => {
@@ -224,5 +228,10 @@ describe("the departure of a host", () => {
   it("waits briefly for hosts that it would leave without a quorum, because they may be stopped next", () => {
     expect(ask({ 2: { busy: true } }).mayGo).toBe(false);
     expect(ask({ 2: { busy: true } }, 12).mayGo).toBe(true);
+  });
+
+  it("counts the witness's vote", () => {
+    expect(ask({ 2: { busy: true } }, 1, true).mayGo).toBe(true);
+    expect(ask({ 2: { leaving: true, busy: true } }, 1, true).mayGo).toBe(false);
   });
 });

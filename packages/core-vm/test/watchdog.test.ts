@@ -1,9 +1,10 @@
 import type { NodeId, VmOrder, VmRecord } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
-import { createVmHostState } from "../src/index.ts";
+import { createRelocatorState, createVmHostState, departureOf } from "../src/index.ts";
 import { HostBench, OURS, recordAt } from "./support/host-bench.ts";
 import { instance, MasterBench, OLD, record, SETTLE_US, TOKEN_US } from "./support/master-bench.ts";
+import { relocatorConfig } from "./support/model.ts";
 
 const WATCHDOG_US = 10_000_000;
 const ERROR = { code: "TOOL_FAILED" as const, message: "No.", hint: "None." };
@@ -74,6 +75,21 @@ describe("the watchdog of a host", () => {
     bench.run(100_000);
     expect(watchdog(bench)).toContain("disarm-watchdog");
     expect(bench.state.watchdog).toBeNull();
+  });
+
+  it.each([false, true])("is disarmed before a stopping host may go (whole cluster: %s)", (stopsCluster) => {
+    const bench = ordered({ gated: false });
+    bench.run(1_000_000);
+    const relocator = createRelocatorState(relocatorConfig(1, 0));
+    const mayGo = () => departureOf(bench.state, relocator, { nodes: [], quorumVotes: 0 }, bench.nowUs).mayGo;
+    // The master gives no order, so the host ends the VM at its own deadline.
+    const endUs = bench.nowUs + 20_000_000;
+    do {
+      bench.input({ kind: "leave", leftUs: endUs - bench.nowUs, stopsCluster });
+      bench.run(100_000);
+    } while (!mayGo() && bench.nowUs < endUs);
+    expect([mayGo(), watchdog(bench).at(-1)]).toEqual([true, "disarm-watchdog"]);
+    expect(bench.reasons).not.toContain("WATCHDOG_STARVES");
   });
 
   it("is not fed after the lease lapses, which is recorded, and is fed again when the lease is back", () => {
