@@ -8,5 +8,7 @@ export {
   SHUTDOWN_MINIMUM_MS,
   type ShutdownTimes,
   shutdownTimes,
+  waitsToLeaveLast,
+  withLateHosts,
 } from "./shutdown.ts";
 export type * from "./view.ts";

@@ -1,5 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { type Boots, hostOrder, joinShutdown, mayPowerOff, shutdownTimes } from "../src/index.ts";
+import {
+  type Boots,
+  hostOrder,
+  joinShutdown,
+  mayPowerOff,
+  shutdownTimes,
+  waitsToLeaveLast,
+  withLateHosts,
+} from "../src/index.ts";
 import { World } from "./world.ts";
 
 const ASKED = { id: "first", boots: { 1: "a", 2: "b" }, withinMs: 240_000 };
@@ -42,15 +50,44 @@ describe("a shutdown", () => {
     expect(shutdownTimes(times, 45_000, 5000)).toEqual({ beganMs: 0, vmsEndMs: 35_000, forceMs: 45_000 });
   });
 
+  const times = shutdownTimes(null, 240_000, 0);
+  const seconds = Array.from({ length: 240 }, (_, second) => second);
+
   it.each([
-    [true, true, 0],
-    [true, false, 15],
-    [false, true, 180],
-  ])("powers off, with VMs off: %s and read by all: %s, after %i s", (areVmsOff, haveAllRead, after) => {
-    const times = shutdownTimes(null, 240_000, 0);
-    const seconds = Array.from({ length: 240 }, (_, second) => second);
-    expect(seconds.find((second) => mayPowerOff(times, { areVmsOff, haveAllRead }, second * 1000))).toBe(
-      after,
-    );
+    [true, true, true, 0],
+    [true, false, true, 15],
+    [true, true, false, 15],
+    [false, true, true, 180],
+  ])(
+    "powers off, with VMs off: %s, read by all: %s and notified: %s, after %i s",
+    (areVmsOff, haveAllRead, isNotified, after) => {
+      const facts = { areVmsOff, haveAllRead, isNotified };
+      expect(seconds.find((second) => mayPowerOff(times, facts, second * 1000))).toBe(after);
+    },
+  );
+
+  it.each<[string, number, Boots, number, number]>([
+    ["the master, while another host is there", 1, { 1: "a", 2: "b" }, 0, 10],
+    ["the master, shortly before the limit", 1, { 1: "a", 2: "b" }, 216, 218],
+    ["the master, once only a host that stays on is there", 1, { 1: "a", 3: "c" }, 0, 0],
+    ["another host", 2, { 1: "a", 2: "b" }, 0, 0],
+  ])("lets %s leave the cluster", (_, node, members, since, after) => {
+    const facts = { node, master: 1, members, sinceMs: since * 1000 };
+    const waits = (second: number) => waitsToLeaveLast({ run: ASKED, times }, facts, second * 1000);
+    expect(seconds.slice(since).find((second) => !waits(second))).toBe(after);
+  });
+
+  it("takes in a host that returns meanwhile, and moves no other host's deadline", () => {
+    const members = { 1: "a", 2: "b", 3: "c" };
+    const extend = (node: number, present: Boots, nowMs = 100_000) =>
+      withLateHosts({ run: ASKED, times }, { node, members: present }, nowMs);
+    expect(extend(1, members)).toEqual({ ...ASKED, boots: members, withinMs: 140_000 });
+    expect([extend(2, members), extend(1, ASKED.boots), extend(1, { ...members, 2: "new" })]).toEqual([
+      null,
+      null,
+      null,
+    ]);
+    for (const nowMs of seconds.map((second) => second * 1000))
+      expect(shutdownTimes(times, extend(1, members, nowMs)?.withinMs ?? 0, nowMs)).toEqual(times);
   });
 });

@@ -25,7 +25,11 @@ export function openingText(findings: readonly Finding[], vms: readonly string[]
   const shown = findings.filter((each) => each === first || each.event !== undefined || !isAboutVm(each));
   const texts = [...new Set(shown.map(({ text }) => text))];
   const remedies = new Set(findings.flatMap(({ remedy }) => remedy ?? []));
-  const others = vms.filter((vm) => !VM_KEYS.some((kind) => first?.key === `${kind}:${vm}`));
+  // A fault has not affected the VMs that planned work names at the same time.
+  const ofPlans = findings.flatMap((each) => (each !== first && each.isPlanned === true ? each.vms : []));
+  const others = vms.filter(
+    (vm) => !ofPlans.includes(vm) && !VM_KEYS.some((kind) => first?.key === `${kind}:${vm}`),
+  );
   const rest = others.length > VMS_IN_TITLE ? ` and ${others.length - VMS_IN_TITLE} more` : "";
   const affected =
     others.length === 0 ? "" : `; affected: ${others.slice(0, VMS_IN_TITLE).join(", ")}${rest}`;
@@ -50,9 +54,14 @@ export function closingText(
   const returns = Math.max(0, ...items.map((item) => (item.isCause ? item.returns : 0)));
   const again =
     returns === 0 ? [] : [`It happened ${returns} more ${returns === 1 ? "time" : "times"} meanwhile.`];
+  // The only VMs that a shutdown names are those that were stopped just before it.
+  const hasStops = vms.length > 0 && items.every(({ code }) => code === "CLUSTER_SHUTDOWN");
+  const stops = hasStops
+    ? ["These VMs were stopped just before the shutdown, so they did not start with the hosts:"]
+    : [];
   return {
     title: `Resolved: ${opening.title}`,
-    lines: ["This incident is over.", ...again, ...causeLines(more), ...vmLines(vms, more)],
+    lines: ["This incident is over.", ...again, ...causeLines(more), ...stops, ...vmLines(vms, more)],
   };
 }
 

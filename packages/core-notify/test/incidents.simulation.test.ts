@@ -87,6 +87,16 @@ describe("an incident", () => {
     expect(world.told).toEqual([]);
   });
 
+  it("does not blame a fault for the VMs that planned work names", () => {
+    const world = started();
+    world.findings = [
+      finding("host:9", { vms: ["web"] }),
+      finding("maintenance:s", { isPlanned: true, vms: ["db"] }),
+    ];
+    world.run(60);
+    expect(world.received[0]?.incident.opening.title).toMatch(/affected: web$/);
+  });
+
   it("is told once for an event, although the sender dies before it tells", () => {
     const world = started();
     world.local.set(1, [crash("db", "a/1")]);

@@ -56,6 +56,11 @@ export class MaintenanceAgent {
     return this.#shutdown.progress ?? { by: this.#rebootsFor?.by };
   }
 
+  /** In a shutdown of the cluster, the master waits a while for the other hosts to leave. */
+  leaveLastIfMaster(): Promise<void> {
+    return this.#shutdown.leaveLastIfMaster();
+  }
+
   async #describe(): Promise<HostMaintenance> {
     const { control } = this.#deps;
     const { reboot, shutdown } = this.#known?.runs ?? {};
@@ -101,8 +106,10 @@ export class MaintenanceAgent {
     if (cluster.quorum.term < (this.#known?.quorum.term ?? 0)) return;
     await this.#obey(cluster);
     this.#known = cluster;
-    if (cluster.master !== bus.nodeId) return;
     const { reboot, shutdown } = cluster.runs;
+    const extended = shutdown && this.#shutdown.withLateHosts(shutdown, cluster.boots);
+    if (extended !== null) return await commitRuns(bus, cluster, { shutdown: extended });
+    if (cluster.master !== bus.nodeId) return;
     if (shutdown !== null && (isShutdownOver(shutdown, cluster.boots) || this.#shutdown.hasFailed(shutdown)))
       await commitRuns(bus, cluster, { shutdown: null });
     else if (reboot !== null && !isOver(reboot)) await this.#driver.step(cluster, reboot);

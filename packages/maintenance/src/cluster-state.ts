@@ -41,10 +41,14 @@ export async function readCluster(bus: Bus, createsRecords = false): Promise<Clu
     ASK_LIMIT_MS,
   );
   const quorum = await quorumOf(master);
-  const boots = quorum.view.members.flatMap(({ node, bootId }) =>
-    bootId === null || node === quorum.witness ? [] : [[node, bootId] as const],
+  return { master, quorum, boots: bootsOf(quorum), version, runs };
+}
+
+export function bootsOf({ view, witness }: QuorumMessage): Boots {
+  const boots = view.members.flatMap(({ node, bootId }) =>
+    bootId === null || node === witness ? [] : [[node, bootId] as const],
   );
-  return { master, quorum, boots: Object.fromEntries(boots), version, runs };
+  return Object.fromEntries(boots);
 }
 
 /** Throws QuorateError: CONFIG_STALE if the runs have changed since they were read. */

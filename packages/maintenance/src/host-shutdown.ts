@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import {
@@ -9,14 +10,21 @@ import {
   type ShutdownRun,
   ShutdownRunSchema,
 } from "@quorate/contracts";
-import { mayPowerOff, shutdownTimes } from "@quorate/core-maintenance";
-import { ASK_LIMIT_MS } from "@quorate/queries";
+import {
+  type Boots,
+  mayPowerOff,
+  shutdownTimes,
+  waitsToLeaveLast,
+  withLateHosts,
+} from "@quorate/core-maintenance";
+import { ASK_LIMIT_MS, readNotifiedShutdown } from "@quorate/queries";
 import { type Bus, bootId, loadStateFile, monotonicUs, writeStateFileSync } from "@quorate/runtime";
 import { z } from "zod";
-import { askHost } from "./cluster-state.ts";
+import { askHost, bootsOf } from "./cluster-state.ts";
 import type { HostControl } from "./host-control.ts";
 
 const POLL_MS = 500;
+const LEAVE_POLL_MS = 100;
 /** A host that still runs this long after its deadline will not go off, and must not keep the VMs down. */
 const GIVE_UP_MS = 120_000;
 
@@ -30,6 +38,7 @@ type Order = z.infer<typeof OrderSchema>;
 export interface HostDeps {
   readonly bus: Bus;
   readonly runDir: string;
+  readonly notifyFile: string;
   readonly control: HostControl;
   readonly signal: AbortSignal;
   record(reason: Reason): void;
@@ -42,6 +51,7 @@ export class HostShutdown {
   readonly #deps: HostDeps;
   readonly #path: string;
   #order: Order | null;
+  #isPoweringOff = false;
 
   constructor(deps: HostDeps) {
     this.#deps = deps;
@@ -75,10 +85,32 @@ export class HostShutdown {
     void this.#carryOut();
   }
 
+  /** Once this host is powering off, a host that joins may be the first after the power's return, and stays on. */
+  withLateHosts(run: ShutdownRun, members: Boots): ShutdownRun | null {
+    const order = this.#order;
+    if (order?.run.id !== run.id || order.hasFailed || this.#isPoweringOff) return null;
+    return withLateHosts({ run, times: order.times }, { node: this.#deps.bus.nodeId, members }, nowMs());
+  }
+
+  async leaveLastIfMaster(): Promise<void> {
+    const { bus } = this.#deps;
+    const sinceMs = nowMs();
+    while (this.#order?.hasFailed === false) {
+      const answer = await bus
+        .request("quorum-evaluator", "status", bus.nodeId, {}, ASK_LIMIT_MS)
+        .catch(nullIfExpected);
+      if (answer === null) return;
+      const { quorum } = answer;
+      const facts = { node: bus.nodeId, master: quorum.leader, members: bootsOf(quorum), sinceMs };
+      if (!waitsToLeaveLast(this.#order, facts, nowMs())) return;
+      await delay(LEAVE_POLL_MS);
+    }
+  }
+
   async #carryOut(): Promise<void> {
-    const { bus, control, signal } = this.#deps;
+    const { bus, control, signal, runDir, notifyFile } = this.#deps;
     const readers = new Set<number>();
-    let isPoweringOff = false;
+    this.#isPoweringOff = false;
     while (this.#order?.hasFailed === false && !signal.aborted) {
       const { run, times } = this.#order;
       if (nowMs() > times.forceMs + GIVE_UP_MS) return this.#fail("It is still running.");
@@ -87,9 +119,13 @@ export class HostShutdown {
       const answer = await bus
         .request("failover-actuator", "machine-leave", bus.nodeId, request, ASK_LIMIT_MS)
         .catch(nullIfExpected);
-      const facts = { areVmsOff: answer?.mayGo === true, haveAllRead: await this.#haveAllRead(run, readers) };
-      if (!isPoweringOff && mayPowerOff(times, facts, nowMs())) {
-        isPoweringOff = true;
+      const facts = {
+        areVmsOff: answer?.mayGo === true,
+        haveAllRead: await this.#haveAllRead(run, readers),
+        isNotified: !existsSync(notifyFile) || readNotifiedShutdown(runDir) === run.id,
+      };
+      if (!this.#isPoweringOff && mayPowerOff(times, facts, nowMs())) {
+        this.#isPoweringOff = true;
         this.#record(
           run,
           "power-off",

@@ -19,7 +19,7 @@ import {
   type NotifyState,
   step,
 } from "@quorate/core-notify";
-import { hostVersions, locateNode, storeNotifyProblems } from "@quorate/queries";
+import { hostVersions, locateNode, storeNotifiedShutdown, storeNotifyProblems } from "@quorate/queries";
 import {
   Bus,
   loadStateFile,
@@ -33,6 +33,7 @@ import { notificationOf } from "./notification.ts";
 import { type Receiver, readNotifyFile } from "./notify-file.ts";
 import { observationOf } from "./observation.ts";
 import { blackoutSources, causeOf, viewOf, type Where } from "./observe.ts";
+import { isNotified } from "./planned-work.ts";
 import { problemsOf } from "./problems.ts";
 import { receiversById } from "./receiver-ids.ts";
 import { AnnouncementSchema, StoredSchema } from "./schemas.ts";
@@ -65,6 +66,8 @@ export class Notifier {
   #silent: NodeId[] = [];
   #unstored: Incidents | null = null;
   #isClosed = false;
+  /** The shutdown in progress. */
+  #shutdown: string | null = null;
 
   constructor(context: ServiceContext, record: (reason: Reason) => void) {
     const { nodeId, credentials, logger, stateDir } = context;
@@ -112,6 +115,9 @@ export class Notifier {
       void this.#observe();
     this.#take({ kind: "tick" });
     this.#store();
+    const receivers = [...(this.#file?.receivers.keys() ?? [])];
+    if (this.#shutdown !== null && isNotified(this.#shutdown, this.#state.incidents.cluster, receivers))
+      storeNotifiedShutdown(this.#where.runDir, this.#shutdown);
     storeNotifyProblems(
       this.#where.runDir,
       problemsOf(this.#state, this.#file?.refusal ?? null, this.#silent),
@@ -156,7 +162,8 @@ export class Notifier {
     const eventsFromMs = Math.max(this.#sinceMs, Date.now() - EVENT_MS);
     const isSender = this.#state.sender !== null;
     const view = await viewOf(this.#bus, this.#where, { eventsFromMs, isSender });
-    const { view: members, leader, witness } = view.status;
+    const { view: members, leader, witness, maintenance } = view.status;
+    this.#shutdown = maintenance?.kind === "shutdown" ? maintenance.id : null;
     const others = (members?.members ?? []).filter(
       (node) => node !== this.#where.nodeId && node !== witness?.id,
     );

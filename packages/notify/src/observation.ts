@@ -90,6 +90,8 @@ export interface HostView extends EventView {
   readonly neverHeard: readonly NodeId[];
   /** The recent decisions of this host, oldest first. */
   readonly rows: readonly JournalRow[];
+  /** During a shutdown: the VMs that were stopped just before it. Only the sender looks for them. */
+  readonly staysOff?: readonly string[];
   /** The blackout from which the hosts have just returned. Only the sender looks for it. */
   readonly blackout: BlackoutAnswer;
   /** Whether this host has belonged to a quorum since its start. */
@@ -121,7 +123,7 @@ export function observationOf(view: HostView): Observation {
     ],
     cluster: [
       ...ofBlackout,
-      ...plannedFindings(status, hosts),
+      ...plannedFindings(status, hosts, view.staysOff ?? []),
       ...hostFindings(view, members, ofBlackout[0]?.key),
       ...problems.filter(({ seenBy }) => seenBy === undefined),
     ],

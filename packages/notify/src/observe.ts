@@ -5,6 +5,7 @@ import {
   type locateNode,
   peerLogs,
   queryJournal,
+  recentStops,
   snapshotOver,
   statusOf,
   linesOf,
@@ -40,8 +41,11 @@ export async function viewOf(
       placement === null || state === "ended" || state === "moved-out" ? [] : vm,
     ),
   ]);
+  const status = statusOf(snapshot);
+  const members = (status.view?.members ?? []).filter((node) => node !== status.witness?.id);
   return {
-    status: statusOf(snapshot),
+    status,
+    staysOff: isSender && status.maintenance?.kind === "shutdown" ? await recentStops(bus, members) : [],
     hosts: hostNamesOf(snapshot),
     tokenMs: snapshot.config?.tokenMs ?? 0,
     vms: known === null ? [] : linesOf(known),

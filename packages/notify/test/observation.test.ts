@@ -2,8 +2,10 @@ import { HostNames, type ReceivedReason, receivedCode } from "@quorate/contracts
 import { GRACE_MS, initialState, type NotifyInput, type Observation, step } from "@quorate/core-notify";
 import type { JournalRow } from "@quorate/journal-file";
 import type { NodeLine, Status, VmLine } from "@quorate/queries";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { type HostView, observationOf } from "../src/observation.ts";
+import { isNotified } from "../src/planned-work.ts";
 
 type Facts = NonNullable<ReceivedReason["facts"]>;
 const problem = (code: string, facts: Facts = {}): ReceivedReason => ({
@@ -97,6 +99,36 @@ it("the newest crash or restart of each VM is an event, and a shutdown is not", 
     row("VM_STARTED", { vm: "web" }, 4),
   ];
   expect(observe([], {}, { rows }).local).toMatchObject([{ key: "guest:db", event: "r/2", graceMs: 0 }]);
+});
+
+it("a shutdown counts as notified once it is delivered, and both messages name the VMs that stay off", () => {
+  const maintenance = { kind: "shutdown", id: "s", state: "running", text: "It is shut down.", hosts: [] };
+  const during = observe([], {}, { staysOff: ["db"] }, { maintenance, nodes: [] } as unknown as Status);
+  const after = observe([], {}, { vms: [] }, { nodes: [] });
+  let state = initialState(1);
+  const sent: { lines: readonly string[]; wasNotified: boolean }[] = [];
+  const take = (input: NotifyInput, second: number) => {
+    const result = step(state, input, { nowMs: second * 1000, wallMs: second * 1000 });
+    state = result.state;
+    for (const effect of result.effects) {
+      if (effect.kind !== "send") continue;
+      const wasNotified = isNotified("s", state.incidents.cluster, ["r"]);
+      sent.push({ lines: effect.incident[effect.phase]?.lines ?? [], wasNotified });
+      take({ kind: "sent", receiver: "r", outcome: { ok: true } }, second);
+    }
+  };
+  take({ kind: "receivers", receivers: [{ id: "r", name: "r" }] }, 0);
+  for (let second = 0; second < 60; second += 1) {
+    const observation = { ...(second < 30 ? during : after), members: [1], nodes: [1] };
+    take(
+      { kind: "observed", observation: { ...observation, vmStates: new Map([["db", "db is stopped."]]) } },
+      second,
+    );
+    take({ kind: "tick" }, second);
+  }
+  expect(sent.map(({ wasNotified }) => wasNotified)).toEqual([false, true]);
+  expect(sent[0]?.lines.join()).toMatch(mentioning("quorate vm start db"));
+  expect(sent[1]?.lines.join()).toMatch(mentioning("did not start", "db is stopped"));
 });
 
 it("a tool's edit is told at once if it is undone or ends failover", () => {

@@ -81,6 +81,8 @@ export {
 export { replicateNotes } from "./vm/replicate-hint.ts";
 export { lackText, lackWithRemedy, offerNotes } from "./vm/offers.ts";
 export { parseDuration, parseMoment } from "./parse-time.ts";
+export { readNotifiedShutdown, storeNotifiedShutdown } from "./notified-shutdown.ts";
+export { recentStops, recentStopsText } from "./vm/recent-stops.ts";
 export { storeNotifyProblems } from "./notify-problems.ts";
 export { type RealTimeState, storeRealTimeState } from "./real-time-state.ts";
 export { storeRollingRestartProblem } from "./rolling-restart-problem.ts";

@@ -16,6 +16,7 @@ import {
   pidFilePath,
   readBusCredentials,
   writePidFile,
+  notifyFilePath,
 } from "@quorate/runtime";
 import { evacuate } from "./evacuate.ts";
 import { rotateLogs } from "./log-file.ts";
@@ -167,6 +168,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
     {
       bus,
       runDir,
+      notifyFile: notifyFilePath(options.config),
       control,
       signal: closing.signal,
       record: recordReason,
@@ -208,6 +210,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   });
   await evacuate(bus, options, logger, planned.vmsLeftMs);
   standbyControl.abort();
+  await maintenance.leaveLastIfMaster();
   await leave(bus, options, request.issuer, logger);
   await stopAll(supervised);
   closing.abort();

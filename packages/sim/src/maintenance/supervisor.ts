@@ -9,6 +9,7 @@ import {
   type ShutdownTimes,
   shutdownTimes,
   stepReboot,
+  withLateHosts,
 } from "@quorate/core-maintenance";
 import type { Node } from "../host/node.ts";
 import { configOf, withNode } from "../world/config.ts";
@@ -68,8 +69,13 @@ export class Supervisor {
     if (cluster.quorum.term > term) this.driver = null;
     if (host.world.inFaultPhase) this.obey(cluster);
     this.known = cluster;
-    if (cluster.master !== host) return;
     const { reboot, shutdown } = cluster.runs;
+    if (shutdown !== null && this.shutdown?.run.id === shutdown.id && !this.isStopping) {
+      const order = { run: shutdown, times: this.shutdown.times };
+      const extended = withLateHosts(order, { node: host.id, members: cluster.boots }, host.localUs() / 1000);
+      if (extended !== null) return commitRuns(host, cluster, { shutdown: extended });
+    }
+    if (cluster.master !== host) return;
     if (shutdown !== null && isShutdownOver(shutdown, cluster.boots))
       commitRuns(host, cluster, { shutdown: null });
     else if (reboot !== null && !isOver(reboot)) this.drive(cluster, reboot);
@@ -85,7 +91,11 @@ export class Supervisor {
       stopsCluster: true,
     });
     shutdown.unread = shutdown.unread.filter((node) => deps.ask(node)?.runs.includes(run.id) !== true);
-    const facts = { areVmsOff: departure?.mayGo === true, haveAllRead: shutdown.unread.length === 0 };
+    const facts = {
+      areVmsOff: departure?.mayGo === true,
+      haveAllRead: shutdown.unread.length === 0,
+      isNotified: true,
+    };
     if (this.isStopping || !mayPowerOff(times, facts, nowMs)) return;
     this.isStopping = true;
     deps.powerOff(run.id);

@@ -4,7 +4,14 @@ import { isSameJson, nullIfExpected, QuorateError } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { joinShutdown, SHUTDOWN_MINIMUM_MS, shutdownTimes } from "@quorate/core-maintenance";
 import { askHost, commitRuns, HostControl, readCluster } from "@quorate/maintenance";
-import { ASK_LIMIT_MS, duration, type NodeDirs, parseDuration } from "@quorate/queries";
+import {
+  ASK_LIMIT_MS,
+  duration,
+  type NodeDirs,
+  parseDuration,
+  recentStops,
+  recentStopsText,
+} from "@quorate/queries";
 import { type Bus, DEFAULT_CONFIG_FILE, DEFAULT_RUN_DIR, issuer, readNodeFile } from "@quorate/runtime";
 import type { CommandResult, Output } from "../../output.ts";
 import { confirm } from "../../prompt.ts";
@@ -60,10 +67,15 @@ export async function shutdown(options: ShutdownOptions, output: Output): Promis
     (error: unknown) => {
       if (!(error instanceof QuorateError) || error.code === "UNSAFE" || error.code === "NOT_ROOT")
         throw error;
-      return { hosts: [], isTaken: false, text: `${error.message}\nOnly this host is being powered off.\n` };
+      return {
+        hosts: [],
+        staysOff: [],
+        isTaken: false,
+        text: `${error.message}\nOnly this host is being powered off.\n`,
+      };
     },
   );
-  const { hosts, text, isTaken } = outcome;
+  const { hosts, staysOff, text, isTaken } = outcome;
   // The host's shutdown ends this process too.
   if (options.json !== true) output.write(text);
   if (!isTaken) {
@@ -73,7 +85,7 @@ export async function shutdown(options: ShutdownOptions, output: Output): Promis
     await withBus(options, leave).catch(nullIfExpected);
     await control.powerOff(left(forceMs));
   }
-  return { json: { withinMs, isCommitted: hosts.length > 0, hosts }, text: "" };
+  return { json: { withinMs, isCommitted: hosts.length > 0, hosts, staysOff }, text: "" };
 }
 
 /** The node may be stopped. But a directory that was named and is wrong must not power off this computer. */
@@ -104,5 +116,10 @@ async function order(bus: Bus, leftMs: () => number) {
   });
   const isTaken = (await poll(isGoingDown, READ_WAIT)) !== null;
   const begun = `The shutdown of node ${hosts.join(", node ")} has begun, and goes on without this terminal.`;
-  return { hosts, isTaken, text: linesText([begun, ...(await Promise.all(warnings)).flat()]) };
+  // A guest that ends after its host has taken the order starts again.
+  const staysOff = await recentStops(bus, hosts);
+  const { text, remedy } = recentStopsText(staysOff);
+  const lines = [begun, ...(await Promise.all(warnings)).flat()];
+  if (staysOff.length > 0) lines.push(`warning: ${text} ${remedy}`);
+  return { hosts, staysOff, isTaken, text: linesText(lines) };
 }
