@@ -27,6 +27,10 @@ it("the package's removal deletes Quorate's tables, and no other", () => {
 });
 
 it.each([
+  [
+    "a removal while libvirt is down and may still have a managed VM's domain",
+    'mkdir -p /var/lib/quorate/machines/domains; touch /var/lib/quorate/machines/domains/1.state; sh "$0" remove',
+  ],
   ["an upgrade", 'sh "$0" upgrade'],
   ["a removal beside a node in a container", 'flock /run/quorate/lock sh "$0" remove'],
 ])("%s leaves the tables", (_, command) => {

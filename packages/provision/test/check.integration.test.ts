@@ -241,7 +241,7 @@ describe("the check of a running cluster", () => {
       );
     const note = { code: "HOST_UNREACHABLE", host: "10.0.0.3", isFatal: false };
     expect(withoutSsh(true)).toMatchObject([{ ...note, what: mentioning("no route", "ports") }]);
-    expect(withoutSsh(false)).toMatchObject([{ ...note, what: mentioning("not checked") }]);
+    expect(withoutSsh(false)).toMatchObject([{ ...note, isFatal: true, what: mentioning("not checked") }]);
     expect(withoutSsh(true, "Full.")).toMatchObject([
       { host: note.host, what: "says: Full.", isFatal: true },
       note,

@@ -1,5 +1,9 @@
 /** A host whose `ring0_addr` was changed while it was down has stored only its old address (ADR 14). */
+import { once } from "node:events";
+import { connect } from "node:net";
 import { type ClusterConfig, type NodeConfig, type NodeId, QuorateError } from "@quorate/contracts";
+
+const CONNECT_LIMIT_MS = 1000;
 
 /**
  * Returns the address that the operator's file gives this node, if the host has that one and not the stored one. Nothing
@@ -13,6 +17,25 @@ export function newAddressOf(
   if (own.includes(self.addresses[0] ?? "")) return undefined;
   const address = file?.nodes.find(({ id }) => id === self.id)?.addresses[0];
   return address !== undefined && own.includes(address) ? address : undefined;
+}
+
+/** A copy of a running host would answer the original's requests on the bus. Throws QuorateError ADDRESS_MISSING. */
+export async function refuseCopy(
+  { id, addresses: [stored = ""] }: NodeConfig,
+  routePort: number,
+): Promise<void> {
+  const socket = connect(routePort, stored);
+  const answers = await once(socket, "connect", { signal: AbortSignal.timeout(CONNECT_LIMIT_MS) }).then(
+    () => true,
+    () => false,
+  );
+  socket.destroy();
+  if (!answers) return;
+  throw new QuorateError(
+    "ADDRESS_MISSING",
+    `This host has a new address for node ${id}, but another host still answers at its stored address ${stored}, on TCP port ${routePort}.`,
+    "If this host is a copy of that one, purge Quorate here, and add it as a new node: quorate node add HOST. Otherwise stop Quorate there until this host has rejoined.",
+  );
 }
 
 export function addressMissing(

@@ -18,7 +18,7 @@ import {
   hostAddresses,
   checkClusterKeys,
 } from "@quorate/runtime";
-import { addressMissing, awaitsAddressText, newAddressOf } from "./new-address.ts";
+import { addressMissing, awaitsAddressText, newAddressOf, refuseCopy } from "./new-address.ts";
 import { nodePrograms } from "./programs.ts";
 import { makeDirectory } from "./run-files.ts";
 import { findRunning } from "./supervised-process.ts";
@@ -99,7 +99,10 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
   await attempt(() => void readHostKeys(options.keysDir, options.nodeId));
   const own = hostAddresses();
   const newAddress = mayTakeNewAddress(options.runDir, running) ? newAddressOf(self, file, own) : undefined;
-  if (newAddress !== undefined) warnings.push(awaitsAddressText(self.id, newAddress));
+  if (newAddress !== undefined) {
+    await attempt(() => refuseCopy(self, config.routePort));
+    warnings.push(awaitsAddressText(self.id, newAddress));
+  }
   const address = newAddress ?? self.addresses[0] ?? "";
   await attempt(() => {
     if (!own.includes(address)) throw addressMissing(self, own, options.config);

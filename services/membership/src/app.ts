@@ -18,6 +18,7 @@ import type { MembershipNotice } from "@quorate/core-membership";
 import {
   Bus,
   EventPublisher,
+  hostAddresses,
   isPublicDirectory,
   type Lifecycle,
   loadFastify,
@@ -126,7 +127,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
     config,
     self: nodeId,
     bootId: context.bootId,
-    newAddress: context.newAddress,
+    newAddress: awaitedAddressOf(context, config),
     keys,
     incarnations,
     logger,
@@ -209,6 +210,15 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
     readiness: () => readiness(bus, loop, keys),
   });
   lifecycle.onStop("health", () => health.close());
+}
+
+/** The supervisor names the address of its own start, but the host may have got another one since. */
+function awaitedAddressOf(
+  { newAddress, nodeId }: ServiceContext,
+  { nodes }: ClusterConfig,
+): string | undefined {
+  const listed = nodes.find(({ id }) => id === nodeId)?.addresses[0] ?? "";
+  return newAddress === undefined || hostAddresses().includes(listed) ? undefined : newAddress;
 }
 
 /** Adds the keys that peers have announced themselves, so that the message server admits them. */

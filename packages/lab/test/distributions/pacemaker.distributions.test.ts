@@ -128,7 +128,7 @@ crm_attribute --name stonith-enabled --update false; cibadmin --replace --scope 
     await untilConverged(bed.cluster);
     const said = await bed.first.run("quorate check", LONG);
     print(said);
-    expect(said).toMatch(/(223\.48|node-8) lost its lease.*did not hear.*A token of \d+ ms/);
+    expect(said).toMatch(/(223\.48|node-8) lost its lease.*did not hear.*Check the network/);
   });
 
   it("is not touched by the trial", async () => {

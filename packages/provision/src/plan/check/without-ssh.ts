@@ -28,7 +28,7 @@ export function findUninspected(members: readonly Member[], fault: AddFinding, n
       note("HOST_UNREACHABLE", host, what, bySsh);
       findGaps(host, answer, note);
     } else {
-      note(
+      fault(
         "HOST_UNREACHABLE",
         host,
         `is joined, but was not checked: ssh failed (${why}), and it gave no answer over the bus`,
