@@ -31,12 +31,13 @@ describe("three hosts", { timeout: TEST_LIMIT_MS }, () => {
     describeRepairs(() => product);
   });
 
-  describe("a master under a flood", () => {
-    describeFlood(() => product);
-  });
-
   describe("why, on real hosts", () => {
     describeWhy(() => product);
+  });
+
+  // It kills processes, which `why` would report in the tests above.
+  describe("a master under a flood", () => {
+    describeFlood(() => product);
   });
 
   describe("a host", () => {

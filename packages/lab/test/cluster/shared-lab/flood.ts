@@ -10,7 +10,8 @@ import { processesOfHost } from "../../../src/processes.ts";
 import type { ProductLab } from "../../product-lab.ts";
 
 const SECONDS = 30;
-const GROWTH_LIMIT_MB = 200;
+/** This is about twice the growth with the limits on connections, and less than that without them. */
+const GROWTH_LIMIT_MB = 80;
 
 const LISTEN_AND_CONNECT = String.raw`$server = IO::Socket::INET->new(LocalAddr => $ARGV[0], Listen => 64, ReuseAddr => 1) or exit 1; print "listening\n";
   IO::Socket::INET->new(PeerAddr => $ARGV[0], Timeout => 2) or exit 1; print "connected\n"`;
