@@ -33,6 +33,13 @@ export interface Program {
   content(): readonly (string | Buffer)[];
 }
 
+/** The processes on which every renewal of a VM's gates depends, the slowest to start first. */
+export const RENEWING_SERVICES: readonly ServiceName[] = [
+  "failover-actuator",
+  "quorum-evaluator",
+  "membership",
+];
+
 /** No lease depends on the config store or the journal. */
 const BACKGROUND_SERVICES: readonly ServiceName[] = ["config-distributor", "journal"];
 

@@ -1,14 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterConfig } from "@quorate/contracts";
 import type { Logger } from "@quorate/runtime";
+import { RENEWING_SERVICES } from "./programs.ts";
 import type { SupervisedProcess } from "./supervised-process.ts";
 
 const POLL_MS = 5000;
 /** A program that does not load is broken or half installed, and each attempt costs a second of CPU. */
 const RETRY_MS = 300_000;
-
-/** The processes on which every renewal of a VM's gates depends, the slowest to start first. */
-const RENEWING: readonly string[] = ["failover-actuator", "quorum-evaluator", "membership"];
 
 /**
  * Keeps standby processes while the configuration has VMs, until `signal` aborts. The VMs' gates stay open for half a
@@ -19,7 +17,9 @@ export async function keepStandby(
   { runningConfig, logger }: { runningConfig: () => ClusterConfig; logger: Logger },
   signal: AbortSignal,
 ): Promise<void> {
-  const renewing = RENEWING.flatMap((name) => supervised.filter(({ program }) => program.name === name));
+  const renewing = RENEWING_SERVICES.flatMap((name) =>
+    supervised.filter(({ program }) => program.name === name),
+  );
   let waitMs = POLL_MS;
   while (await sleep(waitMs, true, { signal }).catch(() => false)) {
     waitMs = POLL_MS;

@@ -20,7 +20,7 @@ import {
 } from "@quorate/runtime";
 import { evacuate } from "./evacuate.ts";
 import { rotateLogs } from "./log-file.ts";
-import { keepPortLimits } from "./port-limits.ts";
+import { keepPortTable } from "./port-table.ts";
 import { type NodeRunOptions, preflight } from "./preflight.ts";
 import { findTool, nodePrograms } from "./programs.ts";
 import { protectRenewals, type RenewalProtection } from "./renewal-protection.ts";
@@ -68,7 +68,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
     newAddress === undefined ? config : withRing0Address(config, options.nodeId, newAddress),
   );
   const runningConfig = runningConfigReader(options.stateDir);
-  const portLimits = keepPortLimits(() => ({ ...options, config: runningConfig(), users }), logger);
+  const portTable = keepPortTable(() => ({ ...options, config: runningConfig(), users }), logger);
 
   const bus = new Bus({
     credentials: readBusCredentials(options.runDir),
@@ -196,7 +196,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
     await bus.close();
     protection.end();
     // The next supervisor may be of a version that would never remove them.
-    await portLimits.end();
+    await portTable.end();
     return;
   }
   events.publish("node", "node_stopped", {
@@ -216,7 +216,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   closing.abort();
   protection.end();
   decisions.close();
-  await Promise.all([stopJournal(supervised), portLimits.end()]);
+  await Promise.all([stopJournal(supervised), portTable.end()]);
   clearInterval(poll);
   await bus.close();
   rmSync(pidFile, { force: true });

@@ -10,6 +10,7 @@ import {
   subjectToken,
 } from "@quorate/contracts";
 import { writeFileDurably } from "../storage/durable-file.ts";
+import { readTextOrEmpty } from "../storage/read-text.ts";
 import { KEY_FILES } from "../pki/key-files.ts";
 import { type MessageIdentity, messageIdentity } from "../pki/bus-identity.ts";
 import { pidFilePath, readPidFile } from "../process/pid-file.ts";
@@ -185,7 +186,7 @@ export async function applyNatsServerConf(
   const routePassword = readRoutePassword(where.keysDir);
   const service = readBusCredentials(where.runDir);
   const [path, runningPath] = [serverConfPath(where.runDir), runningServerConfPath(where.runDir)];
-  const current = readIfPresent(runningPath);
+  const current = readTextOrEmpty(runningPath);
   let text = renderNatsServerConf(
     config,
     where.nodeId,
@@ -200,7 +201,7 @@ export async function applyNatsServerConf(
   );
   // An older server keeps its listen address, but its successor gets the right one.
   if (path !== runningPath) await writeFileDurably(path, text, { mode: 0o644 });
-  const listens = current === undefined ? undefined : ROUTES_LISTEN.exec(current)?.[0];
+  const listens = ROUTES_LISTEN.exec(current)?.[0];
   if (ringTo !== undefined && listens !== undefined) text = text.replace(ROUTES_LISTEN, () => listens);
   if (current === text) return false;
   await writeFileDurably(runningPath, text, { mode: path === runningPath ? 0o644 : 0o600 });
@@ -208,19 +209,11 @@ export async function applyNatsServerConf(
   return true;
 }
 
-function readIfPresent(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return undefined;
-  }
-}
-
 /**
  * Finds the ring that the existing file uses for a node. A new supervisor does not know the rings' state yet, so it
  * keeps the routes.
  */
-function ringDialled(config: ClusterConfig, node: NodeId, conf = ""): number {
+function ringDialled(config: ClusterConfig, node: NodeId, conf: string): number {
   const addresses = config.nodes.find(({ id }) => id === node)?.addresses ?? [];
   return Math.max(
     0,

@@ -6,12 +6,13 @@
  * by the CA but by the keys in the node list (`pinned_certs`).
  */
 import { createPrivateKey } from "node:crypto";
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type ClusterConfig, COMMON_KEY, haveOwnKeys, type NodeId } from "@quorate/contracts";
 import { clusterAuthority, createHostCertificate } from "./certificate.ts";
 import { userDirectory } from "../process/node-file.ts";
 import { writeFileDurablySync } from "../storage/durable-file.ts";
+import { readTextOrEmpty } from "../storage/read-text.ts";
 import { type HostKey, pinOf, usableHostKeys } from "./host-key.ts";
 import { KEY_FILES } from "./key-files.ts";
 
@@ -49,7 +50,7 @@ export function messageIdentity(
   const directory = userDirectory(runDir, "bus");
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const [caFile, path] = [join(directory, "authorities.crt"), join(directory, IDENTITY)];
-  writeIfChanged(caFile, `${authority.certificatePem}${readText(join(keysDir, KEY_FILES.ca))}`);
+  writeIfChanged(caFile, `${authority.certificatePem}${readTextOrEmpty(join(keysDir, KEY_FILES.ca))}`);
   const keysOf = nodes.map(({ id, keys = [COMMON_KEY] }) => [
     ...keys,
     ...(announced.has(id) ? [announced.get(id) ?? ""] : []),
@@ -61,11 +62,11 @@ export function messageIdentity(
   // A host that has lost its listed key uses its newest one, which peers with a newer node list may know.
   const own = listed ?? (names.length === 0 || names.includes(COMMON_KEY) ? undefined : held.at(-1));
   if (own === undefined) {
-    const pems = [KEY_FILES.certificate, KEY_FILES.key].map((file) => readText(join(keysDir, file)));
+    const pems = [KEY_FILES.certificate, KEY_FILES.key].map((file) => readTextOrEmpty(join(keysDir, file)));
     if (!pems.includes("")) writeIfChanged(path, pems.join("\n"));
     return { certificateFile: path, keyFile: path, caFile, pins, until: null };
   }
-  const known = new RegExp(`^# ${own.name} (\\d+)$`, "m").exec(readText(path))?.[1];
+  const known = new RegExp(`^# ${own.name} (\\d+)$`, "m").exec(readTextOrEmpty(path))?.[1];
   let until = Number(known ?? 0);
   if (until < nowS + RENEW_BEFORE_EXPIRY_S) {
     until = Math.floor(nowS + VALID_S);
@@ -81,7 +82,7 @@ export function messageIdentity(
 
 /** Returns when the certificate for this host's own key expires, or null if it has not created one. */
 export function certificateExpiry(runDir: string): string | null {
-  const until = /^# \S+ (\d+)$/m.exec(readText(join(userDirectory(runDir, "bus"), IDENTITY)))?.[1];
+  const until = /^# \S+ (\d+)$/m.exec(readTextOrEmpty(join(userDirectory(runDir, "bus"), IDENTITY)))?.[1];
   return until === undefined ? null : new Date(Number(until) * 1000).toISOString();
 }
 
@@ -97,13 +98,5 @@ function authorityOf(clusterName: string, secret: string): ReturnType<typeof clu
 }
 
 function writeIfChanged(path: string, text: string): void {
-  if (readText(path) !== text) writeFileDurablySync(path, text, { mode: 0o644 });
-}
-
-function readText(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
+  if (readTextOrEmpty(path) !== text) writeFileDurablySync(path, text, { mode: 0o644 });
 }

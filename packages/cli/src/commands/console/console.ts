@@ -1,12 +1,6 @@
 import { consoleAddresses, createLogin, type NodeDirs, runningConfiguration } from "@quorate/queries";
-import { HEALTH_PORTS, QuorateError } from "@quorate/contracts";
-import {
-  DEFAULT_HEALTH_BASE,
-  DEFAULT_RUN_DIR,
-  loopbackListener,
-  readNodeFile,
-  person,
-} from "@quorate/runtime";
+import { QuorateError } from "@quorate/contracts";
+import { DEFAULT_RUN_DIR, healthPortOf, loopbackListener, readNodeFile, person } from "@quorate/runtime";
 import { askHealthPort } from "../../health-port.ts";
 import type { CommandResult } from "../../output.ts";
 
@@ -24,7 +18,7 @@ export async function showConsole({ runDir = DEFAULT_RUN_DIR, stateDir }: NodeDi
       hint,
     );
   }
-  const port = HEALTH_PORTS.journal - DEFAULT_HEALTH_BASE + healthBase;
+  const port = healthPortOf("journal", healthBase);
   const url = `http://127.0.0.1:${port}/`;
   try {
     await askHealthPort(port, "/livez");

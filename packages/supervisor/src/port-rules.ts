@@ -5,25 +5,19 @@
  *
  * A user who takes the port of the bus, the routes or the console while its process restarts cannot answer on it.
  */
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import type { ClusterConfig } from "@quorate/contracts";
-import { healthPortOf, type Logger, type Users } from "@quorate/runtime";
-import { findTool } from "./programs.ts";
+import { healthPortOf, type Users } from "@quorate/runtime";
+import { RENEWING_SERVICES } from "./programs.ts";
 import { serverUsers } from "./users.ts";
 
-const TABLE = "inet quorate_ports";
-const VM_GATES = "inet quorate_machines";
-const REMOVAL = `table ${TABLE}\ndelete table ${TABLE}\n`;
+export const TABLE = "inet quorate_ports";
+export const REMOVAL = `table ${TABLE}\ndelete table ${TABLE}\n`;
 /** The server ends a connection without a login after at most 5 s, so each rule lets at most 70 of them wait. */
 const OVER_LIMIT = "limit rate over 10/second burst 20 packets drop";
 const HEALTH_OVER_LIMIT = "limit rate over 50/second burst 100 packets drop";
-const RENEWING = ["membership", "quorum-evaluator", "failover-actuator"] as const;
 const SYN = "tcp flags & (syn | ack) == syn";
-const POLL_MS = 30_000;
-const NFT_LIMIT_MS = 5000;
 
-export interface LimitedPorts {
+export interface NodePorts {
   readonly config: Pick<ClusterConfig, "routePort" | "nodes" | "clusterIps" | "managedService">;
   readonly busPort: number;
   readonly healthBase: number;
@@ -31,7 +25,7 @@ export interface LimitedPorts {
 }
 
 /** The nodes themselves are never limited, so a flood cannot keep them from connecting. */
-function portLimitRules({ config, busPort, healthBase, users }: LimitedPorts): string {
+export function portRules({ config, busPort, healthBase, users }: NodePorts): string {
   const addresses = config.nodes.flatMap((node) => node.addresses.map((each) => each.split("%")[0] ?? ""));
   const nodes = (...fields: ("saddr" | "daddr")[]) =>
     ["ip", "ip6"].flatMap((family) => {
@@ -44,7 +38,7 @@ function portLimitRules({ config, busPort, healthBase, users }: LimitedPorts): s
   const notServer = noneOf(...serverUsers());
   const otherUser = noneOf(...serverUsers(), users?.membership.uid);
   const route = `tcp dport ${config.routePort} ${SYN}`;
-  const healthPorts = RENEWING.map((service) => healthPortOf(service, healthBase)).join(", ");
+  const healthPorts = RENEWING_SERVICES.map((service) => healthPortOf(service, healthBase)).join(", ");
   const fromConsole = `tcp sport ${healthPortOf("journal", healthBase)} ip saddr 127.0.0.1`;
   const chains = {
     input: [...nodes("saddr", "daddr").map((both) => `${route} ${both} accept`), `${route} ${OVER_LIMIT}`],
@@ -68,41 +62,4 @@ function portLimitRules({ config, busPort, healthBase, users }: LimitedPorts): s
     "}",
   ]);
   return `${REMOVAL}table ${TABLE} {\n${body.join("\n")}\n}\n`;
-}
-
-/** Loads the rules, and again when they change or a firewall has flushed them. The node also runs without them. */
-export function keepPortLimits(wanted: () => LimitedPorts, logger: Logger): { end(): Promise<void> } {
-  let loaded = "";
-  let problem = "";
-  const reconcile = async () => {
-    try {
-      const ports = wanted();
-      const tables = await nft("list tables");
-      // A trial manages nothing, and promises to load no table.
-      const { clusterIps, managedService } = ports.config;
-      const isTrial = clusterIps.length === 0 && managedService.kind === "none" && !tables.includes(VM_GATES);
-      const rules = isTrial ? REMOVAL : portLimitRules(ports);
-      const isLoaded = tables.includes(TABLE);
-      if (isTrial ? isLoaded : !isLoaded || rules !== loaded) await nft(rules);
-      [loaded, problem] = [rules, ""];
-    } catch (error) {
-      const { message, stderr } = error as Error & { stderr?: string };
-      const cause = stderr?.trim() || message;
-      if (cause !== problem) logger.warn(`Connections to the nats-server are not limited: ${cause}`);
-      problem = cause;
-    }
-  };
-  let inFlight = reconcile();
-  const poll = setInterval(() => void (inFlight = inFlight.then(reconcile)), POLL_MS);
-  return {
-    async end() {
-      clearInterval(poll);
-      await inFlight;
-      if (loaded !== REMOVAL) await nft(REMOVAL).catch(() => "");
-    },
-  };
-}
-
-async function nft(commands: string): Promise<string> {
-  return (await promisify(execFile)(findTool("nft"), [commands], { timeout: NFT_LIMIT_MS })).stdout;
 }
