@@ -46,6 +46,16 @@ describe("a rolling reboot", () => {
   });
 });
 
+describe("the removal of a node from the list", () => {
+  it("is stated once", () => {
+    const message = "Node 8 was removed from the node list.";
+    const own = journal(4, [...MASTER, [63_100, Q, "NODE_UNLISTED", message, removal(8)]]);
+    const incident = listedIncidents(own, [], 10).at(-1);
+    expect(incident?.summary).toEqual({ cause: message, effect: "No downtime is recorded." });
+    expect(incident?.sentence.match(/was removed/g)).toHaveLength(1);
+  });
+});
+
 describe("a stop that waits long for the VMs", () => {
   const ASKED = "This node was asked to stop.";
   const summaryOf = (entries: JournalEntry[]) => {

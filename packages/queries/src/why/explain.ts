@@ -1,6 +1,6 @@
 import { decisionRule, type ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import type { Cause } from "./cause.ts";
+import { type Cause, lower } from "./cause.ts";
 import { causeOf } from "./causes.ts";
 import { incidentsOf } from "../incidents/incidents.ts";
 import { REPORTED_FROM, severitiesOf } from "./headlines.ts";
@@ -51,7 +51,8 @@ export function explain(
   const isRootCause =
     cause !== null &&
     (cause.rows.length === 0 ||
-      (cause.rows.includes(headline) && what.endsWith(withoutStop(headline.message))));
+      (cause.rows.includes(headline) &&
+        (what.endsWith(withoutStop(headline.message)) || what === lower(headline.message))));
   return {
     sentence: nodeNamed(`At ${clock(headline.wallMs)} ${what}${isRootCause ? "" : because}.`, headline.node),
     event: nodeNamed(eventText(rows, headline, false), headline.node),
