@@ -37,6 +37,7 @@ export {
   type KnownVms,
   forgottenNote,
   linesOf,
+  shuttingDownOf,
   type VmKnowledge,
   vmLines,
   vmTable,

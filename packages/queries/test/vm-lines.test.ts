@@ -8,6 +8,7 @@ import {
   vmTable,
   proofNeeded,
   relocatable,
+  shuttingDownOf,
 } from "../src/index.ts";
 import { describe, expect, it } from "vitest";
 import { GIVEN, known, record, report, WAITS } from "./vm-fixture.ts";
@@ -128,6 +129,18 @@ describe("VMs in the status", () => {
     const status = vmsStatus(reply(known({ reports, forgotten: [{ vm: "gone", node: 4 }] })));
     expect(status).toMatchObject({ stopped: 0, stopping: [{ vm: "web" }, { vm: "gone" }] });
     expect(vmStatusRows(status).slice(1)).toEqual(status?.stopping?.map(({ why }) => why));
+  });
+
+  it("are named after `vm forget` until their host reports their end", () => {
+    const gone = record("gone", { wanted: "undefined" });
+    const found = (running: string[], change: Partial<KnownVms> = {}) => {
+      const own = known({ reports: [report(2, [gone, record("web")], running)], ...change });
+      return shuttingDownOf({ own, master: own });
+    };
+    expect(found(["gone", "web"])).toEqual([{ vm: "gone", node: 2 }]);
+    expect(found(["web"])).toEqual([]);
+    expect(found(["gone"], { silent: [2] })).toEqual([]);
+    expect(found(["gone"], { forgotten: [{ vm: "gone", node: 2 }] })).toEqual([]);
   });
 
   it("are not counted as stopped when they were started outside Quorate", () => {

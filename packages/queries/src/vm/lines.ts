@@ -180,6 +180,23 @@ export function releasedOf(known: KnownVms): { vm: string; node: NodeId; isRunni
   );
 }
 
+/** Returns the forgotten VMs that a connected host still has an instance of. They have no line, but still use their disks. */
+export function shuttingDownOf({ own, master }: VmKnowledge): { vm: string; node: NodeId }[] {
+  const known = master ?? own;
+  const records = recordsOf(known);
+  const states = new VmStates(own, master);
+  const unconfirmed = new Set(known.forgotten?.map(({ vm }) => vm));
+  return known.reports
+    .filter((report) => states.isCurrent(report))
+    .flatMap(({ node, copies }) =>
+      copies.flatMap(({ vm, placement }) => {
+        const record = records.get(vm)?.record;
+        const isForgotten = record?.wanted === "undefined" && record.handedBack === undefined;
+        return isForgotten && placement !== null && !unconfirmed.has(vm) ? { vm, node } : [];
+      }),
+    );
+}
+
 function recordsOf({ reports, recorded = [] }: KnownVms): ReturnType<typeof newestOf> {
   return new Map([...newestOf(reports), ...recorded.map((each) => [each.record.vm, each] as const)]);
 }

@@ -28,6 +28,7 @@ import {
   proofNeeded,
   releasedOf,
   relocatable,
+  shuttingDownOf,
   replicateNotes,
   stateText,
   statusOf,
@@ -85,7 +86,11 @@ export async function listVms(paths: NodeDirs, hosts: HostNames): Promise<Comman
     );
     const unknown = list.masterKnown ? "" : "No master is known, so this is what the nodes last reported.\n";
     const forgotten = (list.forgotten ?? []).map((each) => `${forgottenNote(each)}\n`).join("");
-    return { json: list, text: vmTable(list.machines, hosts) + forgotten + released.join("") + unknown };
+    const shuttingDown = shuttingDownOf(known).map(
+      ({ vm, node }) => `${vm}: forgotten, but has not shut down yet on node ${node}\n`,
+    );
+    const notes = [forgotten, ...shuttingDown, ...released, unknown].join("");
+    return { json: list, text: vmTable(list.machines, hosts) + notes };
   });
 }
 
