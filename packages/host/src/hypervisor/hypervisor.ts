@@ -287,6 +287,8 @@ export interface Hypervisor {
 export interface MemoryDestination {
   readonly address: string;
   readonly port: number;
+  /** The user that opens the connection. If it is missing, libvirt does, as root. */
+  readonly user?: number | undefined;
 }
 
 export type MigrationResult = "running" | "completed" | "failed";

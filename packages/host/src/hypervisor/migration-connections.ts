@@ -17,14 +17,14 @@ export function hostOf(address: string): string {
 /** Resets the connection if none of its waiting bytes are acknowledged within `withinMs`. */
 export async function resetIfStalled(
   context: HostContext,
-  { address, port }: MemoryDestination,
+  { address, port, user }: MemoryDestination,
   withinMs: number,
 ): Promise<void> {
   const list = () => ss(context, "-HOtnei", `dst ${hostOf(address)} and dport = :${port}`);
   const before = await list();
-  if (acknowledgedBytes(before).size === 0) return;
+  if (acknowledgedBytes(before, user).size === 0) return;
   await delay(withinMs);
-  for (const each of stalledConnections(before, await list())) await ss(context, "-HtnK", each);
+  for (const each of stalledConnections(before, await list(), user)) await ss(context, "-HtnK", each);
 }
 
 function ss(context: HostContext, flags: string, filter: string): Promise<string> {
@@ -33,20 +33,21 @@ function ss(context: HostContext, flags: string, filter: string): Promise<string
 }
 
 /** Compares two listings of `ss`, and returns a filter for each connection whose waiting bytes have made no progress. */
-export function stalledConnections(before: string, after: string): string[] {
-  const earlier = acknowledgedBytes(before);
-  return [...acknowledgedBytes(after)].flatMap(([filter, bytes]) =>
+export function stalledConnections(before: string, after: string, user = 0): string[] {
+  const earlier = acknowledgedBytes(before, user);
+  return [...acknowledgedBytes(after, user)].flatMap(([filter, bytes]) =>
     earlier.get(filter) === bytes ? filter : [],
   );
 }
 
-/** Returns the count for each connection that has bytes waiting. */
-function acknowledgedBytes(listing: string): Map<string, number> {
+/** Returns the count for each of the user's connections that has bytes waiting. Those of a VM's disks have the VM's user. */
+function acknowledgedBytes(listing: string, user = 0): Map<string, number> {
   const counts = new Map<string, number>();
   for (const line of listing.split("\n")) {
     const [, , waiting, local, peer] = line.trim().split(/\s+/);
-    // libvirt or the relay opens a migration's connection as root, for whom `ss` prints no uid. Those of a VM's disks have its user.
-    if (peer === undefined || waiting === "0" || line.includes(" uid:")) continue;
+    // `ss` prints no uid for root.
+    const owner = Number(/ uid:(\d+)/.exec(line)?.[1] ?? 0);
+    if (peer === undefined || waiting === "0" || owner !== user) continue;
     counts.set(`src ${local} and dst ${peer}`, Number(/\bbytes_acked:(\d+)/.exec(line)?.[1] ?? 0));
   }
   return counts;

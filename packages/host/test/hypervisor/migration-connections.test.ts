@@ -12,6 +12,11 @@ describe("the connections of live migrations", () => {
     expect(stalledConnections(before, after)).toEqual(["src 10.0.0.2:40100 and dst 10.0.0.8:49152"]);
   });
 
+  it("that of the relay is reset, which has a user of its own, and no other", () => {
+    const listing = line({ owner: "uid:997 " }) + line({ port: 49153, owner: "uid:64055 " });
+    expect(stalledConnections(listing, listing, 997)).toEqual(["src 10.0.0.2:40100 and dst 10.0.0.8:49152"]);
+  });
+
   it.each([
     ["is idle", line({ waiting: 0 }), line({ waiting: 0 })],
     ["has just begun to send", line({ waiting: 0 }), line()],

@@ -146,6 +146,7 @@ export class Migrations {
       await hypervisor.migrate(vm, {
         ...destination,
         libvirt: tunnel === null ? { port: host.port } : { socket: tunnel.path },
+        user: relay?.user,
         loopback: relay && encryption?.loopback,
         definition: this.#definitionOf(vm),
         bandwidthMibPerS: bandwidthMibPerS ?? this.#options.bandwidthMibPerS(),

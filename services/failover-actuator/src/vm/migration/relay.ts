@@ -22,6 +22,8 @@ export interface RelayOrder extends MigrationRelay {
 
 export interface Relay {
   readonly port: number;
+  /** The owner of its sockets. */
+  readonly user: number;
   /** Why the relay has ended by itself, or an empty string. */
   failure(): string;
   close(): void;
@@ -62,6 +64,7 @@ function start(order: RelayOrder): Promise<Relay> {
   child.stderr.setEncoding("utf8").on("data", (text: string) => (said += text));
   child.stdin.on("error", () => {}).write(`${JSON.stringify(order)}\n`);
   const failure = () => said.trim();
+  const user = order.account?.uid ?? ownUser().first;
   return new Promise((resolve, reject) => {
     const refuse = (cause: string) => {
       const message = `The encryption could not be started on the migration's ${order.role}: ${cause}.`;
@@ -75,7 +78,7 @@ function start(order: RelayOrder): Promise<Relay> {
     };
     child.on("error", ({ message }) => refuse(message)).on("close", () => refuse(failure()));
     child.stdout.once("data", (line) =>
-      resolve({ port: Number(String(line)), failure, close: () => child.kill("SIGKILL") }),
+      resolve({ port: Number(String(line)), user, failure, close: () => child.kill("SIGKILL") }),
     );
   });
 }
