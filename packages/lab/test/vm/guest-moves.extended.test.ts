@@ -161,6 +161,7 @@ describe.runIf(process.arch === "x64")("a guest", { timeout: 240_000 }, () => {
   it.each([
     ["nothing else happens", "on", false],
     ["the source's actuator crashes", "off", true],
+    ["the source's actuator crashes with its relay", "on", true],
   ])(
     "runs on if the network fails in the last round of its migration, and %s",
     async (_, encryption, crashes) => {
