@@ -42,7 +42,8 @@ until ${countStarts}; do sleep 0.2; done`);
       return host;
     };
     await survive(bed, vms, { name: "a cut during a start", run });
-    await host.run("until virsh list --state-running | grep -q idle; do sleep 1; done");
+    // Its mount times out if TCP's next attempt comes too late after the cut. It is then started on the other host.
+    await host.run("until quorate vm list | grep -qE '^idle +[0-9]+ +running '; do sleep 1; done");
     expect((await host.run(countStarts)).trim()).toBe("1");
     await host.run("quorate vm forget idle");
     await setWait(writers, "default");
