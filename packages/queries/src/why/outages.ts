@@ -173,7 +173,9 @@ function vmOutages(
     if (first === undefined || VM_OTHER_CAUSE.includes(first.code)) return [];
     if (first.wallMs > atMs + CAUSE_US / 1000) return [];
     const incident = about.slice(from);
-    const end = incident.findIndex(({ code }) => VM_BACK.includes(code));
+    const end = incident.findIndex(
+      (row, index) => VM_BACK.includes(row.code) && !isFailedStart(row, incident.slice(index + 1)),
+    );
     if (end === -1 || incident[end]?.code === "VM_LEASE_REGAINED") return [];
     const waits = incident.slice(0, end).filter(({ code }) => WAITS_FOR_LOST_HOST.includes(code));
     // The VM may have run in between, on a host that was lost later and cannot be asked.
@@ -197,6 +199,15 @@ function vmOutages(
       },
     ];
   });
+}
+
+/** Whether this is a start that failed, or whose host was lost, before the VM ran. */
+function isFailedStart(start: JournalRow, later: readonly JournalRow[]): boolean {
+  if (start.code !== "VM_STARTED" || runningAfter(start, later) !== start) return false;
+  return later.some(
+    (row) =>
+      (row.code === "VM_FAILED" || WAITS_FOR_LOST_HOST.includes(row.code)) && peerOf(row) === start.node,
+  );
 }
 
 /** Returns how long a VM waited whose storage became full at `atMs`. Null if it did not, or has not been resumed. */
