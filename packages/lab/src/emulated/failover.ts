@@ -61,7 +61,7 @@ export async function failOver(
 ): Promise<Failover> {
   const from = hostOf(vms);
   const to = bed.other(from);
-  const clockMs = Number(await to.run("date +%s%3N"));
+  const [fromClockMs, toClockMs] = await Promise.all([clockOf(from), clockOf(to)]);
   const beganMs = Date.now();
   await fault.begin(bed, from);
   print(`${from.name}: ${fault.name}`);
@@ -72,18 +72,20 @@ export async function failOver(
       return { vm, first };
     }),
   );
-  const decided = await readDecisions(to, clockMs);
-  const timeOf = (code: string, { name }: WriterVm) => {
-    const ms = decided(code, name);
-    if (ms === null) throw bedError(`${to.name} has not logged ${code} for ${name}`);
-    return ms;
-  };
+  const onTarget = await readDecisions(to, toClockMs);
   print(`Bringing ${from.name} back, and waiting until nothing is degraded.`);
   await fault.end(bed, from, vms);
   const after = await untilWhole(bed);
   await untilNoInstance(from, vms);
   print(`${from.name} is back in the cluster.`);
   const endedMs = Date.now();
+  const onSource = await readDecisions(from, fromClockMs);
+  const timeOf = (code: string, { name }: WriterVm) => {
+    // A host that has only lost its storage remains master, and orders the start itself.
+    const ms = onTarget(code, name) ?? (code === "VM_PLACED" ? onSource(code, name) : null);
+    if (ms === null) throw bedError(`${code} was not logged for ${name}`);
+    return ms;
+  };
   const judge = async ({ vm, first }: { vm: WriterVm; first: Acknowledgement }): Promise<VmFailover> => {
     // The old host's return must not have harmed the new instance.
     const { run } = await vm.untilWrites(to, endedMs, SOME_BLOCKS);
@@ -123,6 +125,10 @@ export function hostOf(vms: readonly WriterVm[]): EmulatedHost {
   if (host === undefined || others.some((other) => other !== host))
     throw bedError("the VMs are not on one host");
   return host;
+}
+
+async function clockOf(host: EmulatedHost): Promise<number> {
+  return Number(await host.run("date +%s%3N"));
 }
 
 async function untilNoInstance(host: EmulatedHost, vms: readonly WriterVm[]): Promise<void> {
