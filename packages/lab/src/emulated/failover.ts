@@ -2,7 +2,7 @@
 import { waitUntil } from "../processes.ts";
 import type { WriteVerdict } from "./block-writer.ts";
 import { bedError, type ClusterState, untilWhole } from "./cluster.ts";
-import { readDecisions } from "./decisions.ts";
+import { clockOf, readDecisions } from "./decisions.ts";
 import type { Disturbance } from "./disturbances.ts";
 import type { DomainPlan } from "./domain-xml.ts";
 import { type EmulatedHost, LIMIT_MS } from "./emulated-host.ts";
@@ -125,10 +125,6 @@ export function hostOf(vms: readonly WriterVm[]): EmulatedHost {
   if (host === undefined || others.some((other) => other !== host))
     throw bedError("the VMs are not on one host");
   return host;
-}
-
-async function clockOf(host: EmulatedHost): Promise<number> {
-  return Number(await host.run("date +%s%3N"));
 }
 
 async function untilNoInstance(host: EmulatedHost, vms: readonly WriterVm[]): Promise<void> {

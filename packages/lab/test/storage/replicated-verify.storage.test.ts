@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { formCluster, installPackage, recentLogs } from "../../src/emulated/cluster.ts";
+import { clockOf } from "../../src/emulated/decisions.ts";
 import { type EmulatedHost, LIMIT_MS } from "../../src/emulated/emulated-host.ts";
 import { printProgress as print } from "../../src/emulated/progress.ts";
 import { StorageBed } from "../../src/emulated/storage-bed.ts";
@@ -112,7 +113,7 @@ describe.runIf(process.arch === "x64")("the copies that 5d979295 has made", () =
   });
 
   it("are unverified again after a host has gone back, and are compared once more", async () => {
-    const sinceMs = Number(await owner.run("date +%s%3N"));
+    const sinceMs = await clockOf(owner);
     await change(second, USE_RELEASE);
     await untilVerification(owner, { state: "unverified", olderHosts: [second.id] });
     await change(second, USE_CHECKOUT);

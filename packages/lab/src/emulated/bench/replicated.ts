@@ -1,7 +1,7 @@
 /** Measures replicated disks: their failover, the stall when their peer dies, and many on one host. */
 import { poll } from "../../processes.ts";
 import { bedError, TOKEN_MS, untilWhole } from "../cluster.ts";
-import { readDecisions } from "../decisions.ts";
+import { clockOf, readDecisions } from "../decisions.ts";
 import { MIGRATION, PEER_CUT } from "../disturbances.ts";
 import { type EmulatedHost, LIMIT_MS } from "../emulated-host.ts";
 import { survive } from "../failover.ts";
@@ -82,7 +82,7 @@ async function timesAfter(
   names: readonly string[],
   act: () => unknown,
 ): Promise<number[]> {
-  const clockMs = Number(await host.run("date +%s%3N"));
+  const clockMs = await clockOf(host);
   await act();
   const read = async () => {
     const timeOf = await readDecisions(host, clockMs);
