@@ -39,7 +39,7 @@ export { isUnsureOfUnused } from "./records/leading.ts";
 export { stepRecords } from "./records/step.ts";
 export { compareRecordsRefs, deltaSince, withDelta } from "./records/table.ts";
 export { barrierProposal, ConfigForRecords } from "./records/with-config.ts";
-export { chooseRings, type RouteRings } from "./route-rings.ts";
+export { chooseRings, ringsToReset, type RouteRings } from "./route-rings.ts";
 export {
   createConfigStore,
   type Proposal,

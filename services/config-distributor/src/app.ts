@@ -13,6 +13,7 @@ import {
   type ConfigStoreGiven,
   ConfigStoreLoop,
   type ConfigStoreState,
+  ringsToReset,
   type RouteRings,
   sameRef,
 } from "@quorate/core-config";
@@ -156,10 +157,9 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     peerKeys = new Map(peers.flatMap(({ node, key }) => (key === undefined ? [] : [[node, key] as const])));
     const hasNewKeys = [...peerKeys].some(([node, key]) => known.get(node) !== key);
     const { nodes, routePort } = loop.state.config;
-    const left = nodes.flatMap(({ id, addresses }) => {
-      const [old, now] = [before.get(id)?.ring ?? 0, rings.get(id)?.ring ?? 0];
-      return old === now ? [] : (addresses[old] ?? []);
-    });
+    const left = nodes.flatMap(({ id, addresses }) =>
+      ringsToReset(before, rings, id).flatMap((ring) => addresses[ring] ?? []),
+    );
     if (left.length === 0 && !hasNewKeys) return;
     for (const address of left) await breakRoute(address, routePort).catch(noteNatsProblem);
     await compareRoutes();
