@@ -47,9 +47,9 @@ async function mount(
   const firewall = await firewallRemedy(shell.context);
   throw new QuorateError(
     "TOOL_FAILED",
-    `${storageName(from)} could not be mounted for ${vm}: ${problem}`,
+    `${storageName(from)} could not be mounted for ${vm}: ${problem.replace(/\.$/, "")}.`,
     firewall === null
-      ? `Check that the server exports it to this host, and that this host's firewall forwards from and to ${BRIDGE}.`
+      ? `Check that the server is reachable and exports it to this host, and that this host's firewall forwards from and to ${BRIDGE}.`
       : `On this host ${firewall}`,
   );
 }
