@@ -43,6 +43,21 @@ describe("an operator's confirmation that a host is off", () => {
     expect(master.codes).toContain("VM_PLACED");
   });
 
+  it.each(["local", "shared"] as const)(
+    "lets an ungated VM on %s storage start while a host that this master never heard is missing",
+    (storage) => {
+      const master = new MasterBench();
+      master.hosts.get(3)?.records.push(record({ gated: false, storage, released: { to: null } }));
+      master.replica();
+      master.fence(2);
+      master.advance([1, 3], 2 * TOKEN_US);
+      expect([master.blockedFor(), master.runsAt()]).toEqual(["VM_NEEDS_HUMAN", []]);
+      confirm(master);
+      master.advance([1, 3]);
+      expect(master.runsAt()).toHaveLength(1);
+    },
+  );
+
   it("does not help a VM with a local disk, which waits for its host", () => {
     const master = fenced({ storage: "local" });
     confirm(master);

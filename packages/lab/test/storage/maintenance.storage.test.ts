@@ -87,8 +87,8 @@ describe.runIf(process.arch === "x64")("a VM with replicated disks, beside one u
     await Promise.all(bed.hosts.map(untilCleanlyOff));
     await boot(first);
     await expect.poll(() => vm.acknowledged.at(-1)?.run, { timeout: LIMIT_MS }).toBe(run);
-    // Only an administrator can rule out that its missing host runs a VM that the gates do not cover.
-    if (first !== home) await first.run(`quorate node confirm-off ${home.id} --yes`);
+    // The watchdog is proof only for the VM's last host. Any other missing host may have been given the VM since.
+    if (first === home) await first.run(`quorate node confirm-off ${bed.other(home).id} --yes`);
     await expect.poll(() => ungated.acknowledged.at(-1)?.run, { timeout: LIMIT_MS }).toBe(run);
     await boot(bed.other(first));
     await untilWhole(bed);
