@@ -2,13 +2,13 @@ packages:
   - packages/*
   - services/*
 catalog:
-  fastify: ^5.12.0
+  fastify: ^5.12.10
   pino: ^10.4.0
-  zod: ^4.6.0
+  zod: ^4.7.3
   commander: ^15.1.0
   "@xmldom/xmldom": ^0.9.12
 allowBuilds:
   esbuild: false
 # For `npm install -g` alone: a checkout has its Node in .toolchain.
-ignoredOptionalDependencies:
-  - node-linux-*
+overrides:
+  "node-linux-*:optional": "-"

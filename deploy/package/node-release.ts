@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type Component, type Program, purl } from "./component.ts";
 import { ARCHITECTURES, type Architecture, OWN_ARCHITECTURE, requireRunsOn } from "./elf.ts";
 
-const OLDEST_MAJOR = 24;
+const OLDEST_MAJOR = 26;
 const VERSION_HEADER = "include/node/node_version.h";
 /** These entries of `process.versions` are not libraries. */
 const NO_LIBRARIES = new Set(["node", "modules", "napi", "unicode"]);

@@ -12,7 +12,7 @@ export const debianPackages = [
     why: "finds the computer that has taken the cluster address, as a remedy of ours says",
   },
   { name: "iputils-ping", why: "probes the cluster address in the lab" },
-  { name: "libatomic1", why: "Node 24 and later link against it" },
+  { name: "libatomic1", why: "Node links against it" },
   { name: "libfaketime", why: "steps the wall clock of a lab host's processes (npm run chaos)" },
   { name: "nats-server", why: "the local message bus of every node (Quorate starts its own)" },
   { name: "nftables", why: "the gates: kernel filters that close by themselves" },

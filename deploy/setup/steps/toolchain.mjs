@@ -1,5 +1,5 @@
 // Installs pinned versions of Node and pnpm in .toolchain, verified against the integrity hashes of the lock file. No
-// install scripts run. If this script already runs under the system's Node 24 or later, that Node is used instead.
+// install scripts run. If this script already runs under the system's Node 26 or later, that Node is used instead.
 import {
   existsSync,
   mkdirSync,
@@ -14,7 +14,7 @@ import { delimiter, join } from "node:path";
 import { lastLines, runQuietly } from "./process.mjs";
 import { SetupStop, log } from "./report.mjs";
 
-const newEnough = 24;
+const newEnough = 26;
 
 /**
  * Whether the system has a recent enough Node. The Node in .toolchain does not count, although it may be running this

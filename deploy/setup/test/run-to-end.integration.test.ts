@@ -89,7 +89,7 @@ describe("launch", () => {
     );
     const shown = JSON.parse(end.stdout) as { major: number; calledAs: string; args: string[] };
     expect(shown).toMatchObject({ calledAs: "corolistener", args: ["-l", "a b"] });
-    expect(shown.major).toBeGreaterThanOrEqual(24);
+    expect(shown.major).toBeGreaterThanOrEqual(26);
   });
 
   test("the set-up links the CLI under all of its names", () => {

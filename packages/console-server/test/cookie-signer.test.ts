@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { type ClusterConfig, COMMON_KEY } from "@quorate/contracts";
 import { makeHostKey } from "@quorate/runtime";
 import { SEED, temporaryDirectory } from "@quorate/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { CookieSigner } from "../src/cookie-signer.ts";
 
@@ -55,7 +55,7 @@ it.each(["authkey", "route-password"])(
   },
 );
 
-it.each([false, true])("opens no other body than the signed one (own keys: %s)", (hasOwnKeys) => {
+it.each([false, true])("opens no other body than the signed one (own keys: %s)", async (hasOwnKeys) => {
   const { rotate, two } = cluster();
   if (hasOwnKeys) rotate();
   const cookie = two.sign("anna");
@@ -63,5 +63,5 @@ it.each([false, true])("opens no other body than the signed one (own keys: %s)",
   const edit = fc.property(place, fc.nat(8), fc.string({ unit: "binary" }), (at, removed, added) => {
     expect([null, "anna"]).toContain(two.open(cookie.slice(0, at) + added + cookie.slice(at + removed)));
   });
-  fc.assert(edit, { seed: SEED, numRuns: 500 });
+  await fc.assert(edit, { seed: SEED, numRuns: 500 });
 });

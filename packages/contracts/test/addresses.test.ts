@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   addressBytes,
@@ -25,8 +25,8 @@ const fourish = fc
   })
   .map((parts) => parts.join("."));
 
-test("parseAddress accepts exactly the addresses that Node accepts, except for zones", () => {
-  fc.assert(
+test("parseAddress accepts exactly the addresses that Node accepts, except for zones", async () => {
+  await fc.assert(
     fc.property(fc.oneof(sixish, fourish, fc.ipV4(), fc.ipV6(), fc.string()), (text) => {
       expect(parseAddress(text)?.family ?? 0).toBe(text.includes("%") ? 0 : isIP(text));
     }),
@@ -34,8 +34,8 @@ test("parseAddress accepts exactly the addresses that Node accepts, except for z
   );
 });
 
-test("an IPv6 address is normalised as the URL standard does it", () => {
-  fc.assert(
+test("an IPv6 address is normalised as the URL standard does it", async () => {
+  await fc.assert(
     fc.property(fc.oneof(sixish, fc.ipV6()), (text) => {
       fc.pre(isIP(text) === 6 && !text.includes("%"));
       expect(`[${parseAddress(text)?.text}]`).toBe(new URL(`http://[${text}]/`).hostname);

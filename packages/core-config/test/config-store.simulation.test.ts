@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { sameRef } from "../src/index.ts";
 import { configFrom } from "./model-config.ts";
@@ -12,10 +12,10 @@ const faults = fc.record({
 });
 
 describe("the config store under random schedules", () => {
-  it("loses and forks nothing that was committed (INV-5), and converges when the faults end", () => {
+  it("loses and forks nothing that was committed (INV-5), and converges when the faults end", async () => {
     let commits = 0;
     let taken = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer(), fc.constantFrom(2, 3, 5), faults, (seed, size, rates) => {
         const cluster = new ModelCluster(seed, size, rates);
         for (let count = 0; count < 1500; count++) cluster.step();

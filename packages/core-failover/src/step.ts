@@ -56,9 +56,7 @@ export type Step =
 export type Carrier = "up" | "down" | "missing";
 
 export type FileState =
-  | { kind: "absent" }
-  | { kind: "foreign" }
-  | { kind: "ours"; term: number; node: number };
+  { kind: "absent" } | { kind: "foreign" } | { kind: "ours"; term: number; node: number };
 
 export type GateRefusal =
   | "permit-expired"

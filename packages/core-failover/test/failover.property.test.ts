@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { Step } from "../src/index.ts";
 import { CONFIG, grantOf, granting, VIP, VIP6, World } from "./world.ts";
@@ -161,8 +161,8 @@ function isSettled(world: World, asMaster: boolean): boolean {
 }
 
 describe("under any sequence of inputs and faults, the core", () => {
-  it("opens only with a lease and tables, never after a close; closes the gate first; converges once healed", () => {
-    fc.assert(
+  it("opens only with a lease and tables, never after a close; closes the gate first; converges once healed", async () => {
+    await fc.assert(
       fc.property(
         fc.array(act, { maxLength: 60, size: "max" }),
         fc.nat(1_000_000),
@@ -203,8 +203,8 @@ describe("under any sequence of inputs and faults, the core", () => {
     );
   });
 
-  it("keeps the address silent after a freeze longer than the lease, until a new grant arrives", () => {
-    fc.assert(
+  it("keeps the address silent after a freeze longer than the lease, until a new grant arrives", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 1_500_000 }), fc.nat(1_000_000), (beforeUs, seed) => {
         const world = new World();
         randomDelays(world, seed);

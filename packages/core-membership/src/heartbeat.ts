@@ -24,8 +24,7 @@ export type RingRest = HeardRest & { readonly ring: number };
  * or, where there is no ring, from probes that the others send to its address there.
  */
 export type Observed =
-  | { readonly device: string; readonly ring: number }
-  | { readonly device: string; readonly address: string };
+  { readonly device: string; readonly ring: number } | { readonly device: string; readonly address: string };
 
 /** `Observed` as it is sent in a heartbeat. For probes it adds how long ago each peer was heard. */
 export type Observation =

@@ -1,12 +1,12 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { INCARNATION_MAX, evaluateEnvelope, nextIncarnation } from "../src/index.ts";
 import { accept, EMPTY_WINDOW, isFresh, lossPercent, WINDOW_SIZE } from "../src/replay-window.ts";
 import { bootOf, T, World } from "./world.ts";
 
 describe("incarnation", () => {
-  it("rises with every start, whatever the clock does", () => {
-    fc.assert(
+  it("rises with every start, whatever the clock does", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: -(2 ** 50), max: 2 ** 50 }), { maxLength: 30 }), (clocks) => {
         let persisted: number | null = null;
         for (const clock of clocks) {
@@ -112,8 +112,8 @@ describe("incarnation", () => {
 });
 
 describe("replays", () => {
-  it("accepts every counter at most once, and every one that arrives in order", () => {
-    fc.assert(
+  it("accepts every counter at most once, and every one that arrives in order", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 400 }), { maxLength: 500 }), (counters) => {
         const seen = new Set<number>();
         let window = EMPTY_WINDOW;
@@ -145,8 +145,8 @@ describe("replays", () => {
     expect(lossPercent(accept(EMPTY_WINDOW, 77_777))).toBe(0);
   });
 
-  it("counts any pattern of loss in the last hundred datagrams", () => {
-    fc.assert(
+  it("counts any pattern of loss in the last hundred datagrams", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.boolean(), { minLength: 1, maxLength: 200 }), (arrives) => {
         let window = accept(EMPTY_WINDOW, 1);
         for (const [index, comes] of arrives.entries()) if (comes) window = accept(window, index + 2);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { T, TICK, World } from "./world.ts";
 
@@ -21,8 +21,8 @@ const act = fc.oneof(
 );
 
 describe("random schedules", () => {
-  it("never join a dead peer, never pass on a voter state twice, and converge when the faults are over", () => {
-    fc.assert(
+  it("never join a dead peer, never pass on a voter state twice, and converge when the faults are over", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(act, fc.integer({ min: 1, max: 40 })), { maxLength: 25 }), (schedule) => {
         const world = new World(nodes, [0, 1], true);
         world.run(T);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { stepMembership } from "../src/index.ts";
 import { voterStateOf, T, TICK, World } from "./world.ts";
@@ -81,8 +81,8 @@ describe("outgoing voter states", () => {
 });
 
 describe("incoming voter states", () => {
-  it("are passed on once, despite two rings, duplicates and reordering", () => {
-    fc.assert(
+  it("are passed on once, despite two rings, duplicates and reordering", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat({ max: 40 }), { minLength: 1, maxLength: 60 }), (order) => {
         const world = new World([1, 2], [0, 1]);
         world.run(T);

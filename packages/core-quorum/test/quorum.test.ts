@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { isQuorum, quorumValue } from "../src/index.ts";
 
@@ -12,8 +12,8 @@ const votersArbitrary = fc
   }));
 
 describe("quorum", () => {
-  test("any two quorums of one configuration share a voter", () => {
-    fc.assert(
+  test("any two quorums of one configuration share a voter", async () => {
+    await fc.assert(
       fc.property(votersArbitrary, fc.nat(127), fc.nat(127), (voters, left, right) => {
         const inLeft = (id: number) => (left & (1 << (id - 1))) !== 0;
         const inRight = (id: number) => (right & (1 << (id - 1))) !== 0;
@@ -23,8 +23,8 @@ describe("quorum", () => {
     );
   });
 
-  test("quorumValue is the latest instant that a quorum has reached", () => {
-    fc.assert(
+  test("quorumValue is the latest instant that a quorum has reached", async () => {
+    await fc.assert(
       fc.property(
         votersArbitrary,
         fc.array(fc.integer({ min: 0, max: 9 }), { minLength: 7, maxLength: 7 }),

@@ -1,5 +1,5 @@
 import type { DesiredVm, VmRecord } from "@quorate/contracts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   followingRecord,
@@ -131,7 +131,7 @@ describe("a record", () => {
     expect(withDesired(at(2, { gated: false }), desired).record.started?.gated).toBe(false);
   });
 
-  it("shows the last command for each field, however commands, confirmations, failovers and old replicas interleave", () => {
+  it("shows the last command for each field, however commands, confirmations, failovers and old replicas interleave", async () => {
     const steps = fc.array(fc.tuple(fc.nat(5), fc.nat(50)), { minLength: 30 });
     const check = (all: [number, number][]) => {
       const history = [at(2)];
@@ -161,6 +161,6 @@ describe("a record", () => {
           expect(withDesired(stored, desired).record).toMatchObject(expected);
       }
     };
-    fc.assert(fc.property(steps, check), { numRuns: 50 });
+    await fc.assert(fc.property(steps, check), { numRuns: 50 });
   });
 });

@@ -66,7 +66,7 @@ describe("guests with probes and a start order", () => {
       const backedUp = Object.assign(guests.of(anyVm()) ?? {}, { isBackedUp: true });
       world.lossShare = random() < 0.5 ? 0 : random() * 0.3;
       world.slowShare = random() < 0.5 ? 0 : random() * 0.1;
-      for (const endUs = world.nowUs + 30_000_000; world.nowUs < endUs && world.violations.length === 0; ) {
+      for (const endUs = world.nowUs + 30_000_000; world.nowUs < endUs && world.violations.length === 0;) {
         fault(world, random, () => 1 + Math.floor(random() * 3));
         world.run(random() * 5_000_000);
       }

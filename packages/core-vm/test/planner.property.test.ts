@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "../src/index.ts";
 
@@ -105,8 +105,8 @@ function bestByPriority(one: Case): Set<string> {
 }
 
 describe("plan", () => {
-  it("keeps every constraint, and leaves out only what brute force leaves out, by priority", () => {
-    fc.assert(
+  it("keeps every constraint, and leaves out only what brute force leaves out, by priority", async () => {
+    await fc.assert(
       fc.property(small, (one) => {
         const { placed, left } = plan(one.nodes, one.vms, one.policy);
         const where = new Map(one.vms.flatMap((vm) => (vm.at === null ? [] : [[vm.vm, vm.at] as const])));
@@ -120,9 +120,10 @@ describe("plan", () => {
     );
   });
 
-  it("does not depend on the order of its input", () => {
-    fc.assert(
-      fc.property(small, fc.infiniteStream(fc.integer({ min: 0, max: 99 })), (one, keys) => {
+  it("does not depend on the order of its input", async () => {
+    const sortKeys = fc.iterator(fc.integer({ min: 0, max: 99 }), { minLength: Infinity });
+    await fc.assert(
+      fc.property(small, sortKeys, (one, keys) => {
         const shuffle = <Item>(items: Item[]) =>
           items
             .map((item) => ({ item, key: keys.next().value as number }))

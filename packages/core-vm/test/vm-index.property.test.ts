@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { type ClusterVms, createClusterVms } from "../src/cluster/cluster-vms.ts";
 import { withDesiredVms, withReplica, withReport } from "../src/cluster/updates.ts";
@@ -48,9 +48,9 @@ const updates = fc.array(
   ),
 );
 
-it("an index that is updated equals one that is built anew, and an earlier revision's stays as it was", () => {
+it("an index that is updated equals one that is built anew, and an earlier revision's stays as it was", async () => {
   const rebuilt = (cluster: ClusterVms) => indexOf({ ...cluster });
-  fc.assert(
+  await fc.assert(
     fc.property(updates, (all) => {
       let cluster = createClusterVms();
       for (const update of all) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** A generated file, and the entries that the parser must find in it, as `path=value` and `path{`. */
 export interface GeneratedText {

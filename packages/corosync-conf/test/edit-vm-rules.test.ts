@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   addGroup,
@@ -37,7 +37,7 @@ describe("the rules of a VM", () => {
     expect(removeVmRules(documentOf(vm('"a b"', "# why"), vm("a")), "a b").text).toBe(machines(vm("a")));
   });
 
-  test("end as the last change says, can be repeated, and leave no trace when they are removed", () => {
+  test("end as the last change says, can be repeated, and leave no trace when they are removed", async () => {
     const maybe = (...values: string[]) => fc.constantFrom(null, ...values);
     const changes = fc.record(
       { after: maybe("x", '"y z"'), max_restarts: maybe("1", "2"), on_shutdown: maybe("stay-off") },
@@ -59,7 +59,7 @@ describe("the rules of a VM", () => {
         document = setVmRules(document, name, { after: null, max_restarts: null, on_shutdown: null });
       expect(document.text).toBe(start.text);
     });
-    fc.assert(property, { seed: 58, numRuns: 150 });
+    await fc.assert(property, { seed: 58, numRuns: 150 });
   });
 
   test("follow a new name, also where the whole list of a group is quoted", () => {

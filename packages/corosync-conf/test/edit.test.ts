@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/contracts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ConfDocument } from "../src/index.ts";
 import {
@@ -118,11 +118,11 @@ describe("setting a key", () => {
   });
 });
 
-test("an edit is seen by the next reader, and no other line changes", () => {
+test("an edit is seen by the next reader, and no other line changes", async () => {
   const value = fc
     .string({ unit: fc.constantFrom(...Array.from("abc:#} 1\u044f")), minLength: 1 })
     .filter((text) => text.trim() === text);
-  fc.assert(
+  await fc.assert(
     fc.property(generatedText, value, fc.nat(), (generated, newValue, choice) => {
       const before = document(generated.text);
       const keys = before.root.entries.filter((entry) => entry.kind === "key");
@@ -148,7 +148,7 @@ test("an edit is seen by the next reader, and no other line changes", () => {
   );
 });
 
-test("disarming and arming again restores the original bytes", () => {
+test("disarming and arming again restores the original bytes", async () => {
   const check = (text: string): void => {
     const before = document(text);
     const disarmed = setDisarmedUntil(before, "2030-01-01T00:00:00Z");
@@ -157,7 +157,7 @@ test("disarming and arming again restores the original bytes", () => {
   };
   for (const { text } of corpus())
     if (parseDocument(text, "f").ok && !text.includes("automation")) check(text);
-  fc.assert(
+  await fc.assert(
     fc.property(generatedText, ({ text }) => check(text)),
     { numRuns: 300 },
   );
@@ -228,13 +228,13 @@ describe("prios", () => {
     expect(priosOf(swapPrioWithHighest(document(base(before)), master))).toEqual(after);
   });
 
-  test("afterwards the master ranks first, whatever the prios were", () => {
+  test("afterwards the master ranks first, whatever the prios were", async () => {
     const prio = fc.oneof(
       fc.integer({ min: 1, max: 4 }),
       fc.constant(2_147_483_647),
       fc.constant(2_147_483_646),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(prio, { minLength: 1, maxLength: 6 }), fc.nat(), (prios, choice) => {
         const master = (choice % prios.length) + 1;
         const after = swapPrioWithHighest(document(base(prios)), master);

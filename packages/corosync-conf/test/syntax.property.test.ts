@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { ConfSection, Diagnostic } from "../src/index.ts";
 import {
@@ -30,8 +30,8 @@ function flatEntries(section: ConfSection, text: string, path = ""): string[] {
   });
 }
 
-test("whatever the grammar allows is read in full, and printed back as it was", () => {
-  fc.assert(
+test("whatever the grammar allows is read in full, and printed back as it was", async () => {
+  await fc.assert(
     fc.property(generatedText, (generated) => {
       const parsed = parseDocument(generated.text, "f");
       if (!parsed.ok) throw new Error(parsed.diagnostics.map(formatDiagnostic).join("\n"));
@@ -65,7 +65,7 @@ function survives(text: string): void {
   if (result.ok) expect(renderShow(result)).toContain("totem.token");
 }
 
-test("no text makes it throw", () => {
+test("no text makes it throw", async () => {
   const bits = fc.constantFrom(
     "{",
     "}",
@@ -86,8 +86,8 @@ test("no text makes it throw", () => {
     "ring0_addr",
     "\ud800",
   );
-  fc.assert(fc.property(fc.string({ unit: "binary" }), survives), { numRuns: 300 });
-  fc.assert(
+  await fc.assert(fc.property(fc.string({ unit: "binary" }), survives), { numRuns: 300 });
+  await fc.assert(
     fc.property(
       fc.array(bits, { maxLength: 60 }).map((words) => words.join("")),
       survives,
@@ -96,7 +96,7 @@ test("no text makes it throw", () => {
   );
 });
 
-test("no damage to a real file makes it throw", () => {
+test("no damage to a real file makes it throw", async () => {
   const texts = corpus().map(({ text }) => text);
   const damage = fc.record({
     text: fc.constantFrom(...texts),
@@ -107,7 +107,7 @@ test("no damage to a real file makes it throw", () => {
       fc.constantFrom("{", "}", "0", "-1", ":", "\n", "99999999999999999999"),
     ),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(damage, ({ text, at, length, instead }) => {
       const start = Math.min(at, text.length);
       survives(text.slice(0, start) + instead + text.slice(start + length));
@@ -116,8 +116,8 @@ test("no damage to a real file makes it throw", () => {
   );
 });
 
-test("any bytes survive as text", () => {
-  fc.assert(
+test("any bytes survive as text", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       expect(Buffer.compare(encodeText(decodeText(bytes)), bytes)).toBe(0);
     }),

@@ -1,6 +1,6 @@
 import { ClusterConfigSchema } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ReadConfig } from "../src/index.ts";
 import {
@@ -146,8 +146,8 @@ describe("votes", () => {
     expect(config).toMatchObject({ totalVotes: 7, quorumVotes: 4 });
   });
 
-  test("two quorums always share a vote", () => {
-    fc.assert(
+  test("two quorums always share a vote", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.nat({ max: 5 }), { minLength: 1, maxLength: 7 }),
         fc.integer({ min: 1, max: 40 }),
@@ -270,8 +270,8 @@ describe("timing", () => {
     expect(read(`${nodelist(3)}totem {\ntoken: 102\n}\n`).config.tokenMs).toBe(102);
   });
 
-  test("the token checks are monotonic, so the search finds the true minimum", () => {
-    fc.assert(
+  test("the token checks are monotonic, so the search finds the true minimum", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 600_000 }), (tokenMs) => {
         expect(isSafeToken(tokenMs)).toBe(tokenMs >= TOKEN_MINIMUM_MS);
         expect(outlivesRestart(tokenMs)).toBe(tokenMs >= TOKEN_RESTART_MS);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { formatDiagnostic, readClusterConfig } from "../src/index.ts";
 import { testCases } from "./refused.ts";
@@ -146,7 +146,7 @@ test("a key without the key that it belongs to is warned of", () => {
   expect(warningsOf(machines(vm("a", "probe_grace: 9000")))).toMatchObject([{ line: 21, column: 14 }]);
 });
 
-test("an apart group is refused exactly if no assignment of hosts exists", () => {
+test("an apart group is refused exactly if no assignment of hosts exists", async () => {
   const hosts = fc.subarray([1, 2, 3], { minLength: 1 });
   const fits = ([first, ...rest]: number[][], taken: number[]): boolean =>
     first?.some((node) => !taken.includes(node) && fits(rest, [...taken, node])) ?? true;
@@ -155,7 +155,7 @@ test("an apart group is refused exactly if no assignment of hosts exists", () =>
     const text = machines(group("apart", lists.map((_, index) => `v${index}`).join(" ")), ...sections);
     expect(readClusterConfig(text, "f").ok).toBe(fits(lists, []));
   });
-  fc.assert(property, { seed: 58, numRuns: 200 });
+  await fc.assert(property, { seed: 58, numRuns: 200 });
 });
 
 test("a chain of 20,000 VMs is accepted, and refused in one short line once it is closed", () => {

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { ClusterIp } from "@quorate/contracts";
 import { malformed } from "@quorate/testing/malformed";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { Announcer, ForeignClaim } from "../src/announcer/announcer.ts";
 import { createFakeAnnouncer } from "../src/announcer/fake-announcer.ts";
@@ -303,7 +303,9 @@ test("malformed ARP and NDP frames give only well-formed claims, and a valid cla
   const target = `fd000009${"0".repeat(20)}0100`;
   const advertisement = `33330000000102000000000986dd6000000000183aff${target}ff02${"0".repeat(26)}018800000020000000${target}`;
   const samples = [arp("020000000009"), advertisement].map((hex) => Buffer.from(hex, "hex"));
-  const frames = fc.sample(malformed(...samples), 500).map((frame) => frame.toString("hex"));
+  const frames = (await fc.sample(malformed(...samples), { numRuns: 500 })).map((frame) =>
+    frame.toString("hex"),
+  );
   const cable = new VethPair();
   const announcer = createRealAnnouncer(cable.context);
   try {

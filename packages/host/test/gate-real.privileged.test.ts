@@ -2,7 +2,7 @@ import { text as readText } from "node:stream/consumers";
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { createRealAnnouncer } from "../src/announcer/real-announcer.ts";
 import type { Gate, GateRenewal, GateVip } from "../src/gate/gate.ts";
@@ -257,7 +257,7 @@ describe("nft's listing", () => {
     });
   });
 
-  test("durations are read in all their units", () => {
+  test("durations are read in all their units", async () => {
     const units = [
       ["d", 86_400_000],
       ["h", 3_600_000],
@@ -265,7 +265,7 @@ describe("nft's listing", () => {
       ["s", 1_000],
       ["ms", 1],
     ] as const;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.nat(999), { minLength: 5, maxLength: 5 }), (amounts) => {
         const text = units.map(([unit], index) => `${amounts[index]}${unit}`).join("");
         const expectedMs = units.reduce((sum, [, ms], index) => sum + ms * (amounts[index] ?? 0), 0);

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { AUDIT_CODES, type Decision } from "@quorate/contracts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { asRows, isCorruption, JOURNAL_BOUNDS, JournalStore, readJournal } from "../src/index.ts";
 
@@ -145,12 +145,12 @@ describe("the journal file", () => {
     third.store.close();
   });
 
-  it("opens or sets aside a file with random damage, and never returns a malformed row", () => {
+  it("opens or sets aside a file with random damage, and never returns a malformed row", async () => {
     const { store } = JournalStore.open(path);
     store.insert(Array.from({ length: 60 }, (_, index) => decision(index + 1)));
     store.close();
     const intact = readFileSync(path);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(intact.length - 1), fc.nat(255)), { minLength: 1, maxLength: 12 }),
         (edits) => {

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { SERIES } from "../src/bench/series.ts";
 import { isSetAside, needsMoreSamples, splitSamples, stallText } from "../src/bench/stalled-samples.ts";
@@ -37,9 +37,9 @@ describe("a sample during which the computer stalled", () => {
     expect(needsMoreSamples([], 1, 1000)).toBe(true);
   });
 
-  it("is never dropped, and a series with more than half set aside is not measured", () => {
+  it("is never dropped, and a series with more than half set aside is not measured", async () => {
     const one = fc.record({ stalled_ms: fc.nat(200), dual_ms: fc.nat(1) }).map(sample);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(one), (samples) => {
         const { counted, aside, isMeasured } = splitSamples(samples, 1000);
         expect(counted.length + aside.length).toBe(samples.length);

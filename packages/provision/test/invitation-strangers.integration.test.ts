@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect as connectTcp, type Socket } from "node:net";
 import { connect } from "node:tls";
 import { malformed } from "@quorate/testing/malformed";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import { createInvitation } from "../src/invite/listener.ts";
 import { send } from "../src/invite/protocol.ts";
@@ -38,7 +38,7 @@ it("admits no malformed message, inside TLS or outside, and still admits the inv
   const witness = { key: "A".repeat(44), port: 5409, address: null };
   const lines = [{ secret: "A".repeat(22), witness }, { code: 0, stdout: "", stderr: "" }, { secret: "" }];
   const input = malformed(...lines.map((line) => `${JSON.stringify(line)}\n`));
-  const isClosed = fc.asyncProperty(input, fc.boolean(), async (bytes, isSecure) => {
+  const isClosed = fc.property(input, fc.boolean(), async (bytes, isSecure) => {
     await closed((isSecure ? secure() : plain()).end(bytes));
   });
   await fc.assert(isClosed);

@@ -1,6 +1,6 @@
 import type { ClusterConfig, NodeId } from "@quorate/contracts";
 import { parseDocument, printDocument, readClusterConfig, setHostKeys } from "@quorate/corosync-conf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { HostFacts } from "../src/plan/inspect/facts.ts";
 import { type ChangeStep, clusterOf, type NodeChange, planChange } from "../src/index.ts";
@@ -183,8 +183,8 @@ const CHANGES: [string, NodeChange, string | null, NodeId[]][] = [
 ];
 
 describe("the steps of a change of nodes", () => {
-  it.each(CHANGES)("%s, however often they are interrupted", (_name, change, dead, nodes) => {
-    fc.assert(
+  it.each(CHANGES)("%s, however often they are interrupted", async (_name, change, dead, nodes) => {
+    await fc.assert(
       fc.property(fc.array(fc.nat({ max: 5 }), { maxLength: 12 }), (rounds) => {
         const world = new World();
         if (dead !== null) die(world, dead);
@@ -207,8 +207,8 @@ describe("the steps of a change of nodes", () => {
     );
   });
 
-  it("give a cluster's second node its vote once it has joined, however often they are interrupted", () => {
-    fc.assert(
+  it("give a cluster's second node its vote once it has joined, however often they are interrupted", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat({ max: 5 }), { maxLength: 12 }), (rounds) => {
         const world = new World(["a"]);
         for (const reach of [...rounds, ...new Array<number>(12).fill(9)]) {

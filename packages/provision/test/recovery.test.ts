@@ -1,6 +1,6 @@
 import { readClusterConfig } from "@quorate/corosync-conf";
 import { mentioning } from "@quorate/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { HostFacts } from "../src/plan/inspect/facts.ts";
 import { planRecovery, type RecoveryStep } from "../src/index.ts";
@@ -73,9 +73,9 @@ describe("the recovery of a cluster", () => {
     ]);
   });
 
-  it("finishes however often it is interrupted, and never discards the new cluster's promises", () => {
+  it("finishes however often it is interrupted, and never discards the new cluster's promises", async () => {
     const round = fc.array(fc.nat({ max: 2 }), { minLength: 2, maxLength: 2 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(round, { maxLength: 8 }), (rounds) => {
         const hosts = left();
         let hasBegun = false;

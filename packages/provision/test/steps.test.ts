@@ -1,5 +1,5 @@
 import { mentioning } from "@quorate/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { HostFacts } from "../src/plan/inspect/facts.ts";
 import { type Cluster, evaluateSpec, type Step, stepsLeft } from "../src/index.ts";
@@ -41,8 +41,8 @@ function actsOf(step: Step, cluster: Cluster, keys: string): ((facts: HostFacts)
 const round = fc.array(fc.integer({ min: 0, max: 8 }), { minLength: 3, maxLength: 3 });
 
 describe("the steps to a cluster", () => {
-  it("converge whenever and however often they are interrupted, and never regress", () => {
-    fc.assert(
+  it("converge whenever and however often they are interrupted, and never regress", async () => {
+    await fc.assert(
       fc.property(fc.array(round, { maxLength: 6 }), (rounds) => {
         const hosts = stockHosts();
         const whole = [8, 8, 8];

@@ -1,5 +1,5 @@
 import { mentioning } from "@quorate/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   clusterOf,
@@ -83,9 +83,9 @@ describe("an upgrade of all hosts", () => {
     expect(findings).toMatchObject([{ code: "UNSAFE", isFatal: true }]);
   });
 
-  it("touches one host at a time, the master last, and can finish or roll back wherever it is interrupted", () => {
+  it("touches one host at a time, the master last, and can finish or roll back wherever it is interrupted", async () => {
     const command = fc.record({ isBack: fc.boolean(), acts: fc.nat({ max: 30 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(command, { maxLength: 8 }),
         fc.boolean(),
@@ -113,7 +113,7 @@ describe("an upgrade of all hosts", () => {
               from: isBack ? (isDirectory ? "folder" : "before") : "next",
             });
             const proved = new Set<string>();
-            for (let left = acts; left > 0; ) {
+            for (let left = acts; left > 0;) {
               const [part] = planUpgrade(members(), spec, proved).steps;
               if (part === undefined) return;
               for (const step of part) {

@@ -34,7 +34,7 @@ function readAtMost(path: string, maximum: number): Buffer {
   const file = openSync(path, "r");
   try {
     const parts: Buffer[] = [];
-    for (let left = maximum; left > 0; ) {
+    for (let left = maximum; left > 0;) {
       const part = Buffer.alloc(Math.min(left, 256 * 1024));
       const count = readSync(file, part, 0, part.length, null);
       if (count === 0) break;

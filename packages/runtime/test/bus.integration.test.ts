@@ -6,7 +6,7 @@ import {
   requestSubject,
 } from "@quorate/contracts";
 import { until } from "@quorate/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { connect } from "nats";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { z } from "zod";
@@ -251,7 +251,7 @@ describe("bus", () => {
     ];
     const before = bus.counters.invalid;
     let sent = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.uint8Array({ maxLength: 2000 }),

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { until } from "@quorate/testing";
 import { malformed } from "@quorate/testing/malformed";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pino } from "pino";
 import { describe, expect, it, onTestFinished } from "vitest";
 import {
@@ -124,7 +124,7 @@ describe("a service's health port", () => {
       "GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n",
       "POST /%7e HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n",
     );
-    const isEnded = fc.asyncProperty(requests, async (bytes) => {
+    const isEnded = fc.property(requests, async (bytes) => {
       const client = connect(port, "127.0.0.1").on("error", () => undefined);
       await new Promise((resolve) => client.resume().end(bytes).once("close", resolve));
     });

@@ -1,5 +1,5 @@
 import { gunzipSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { decodeTagged, encodeTagged, InputRecorder } from "../src/index.ts";
 
@@ -23,8 +23,8 @@ const { value } = fc.letrec((tie) => ({
 }));
 
 describe("tagged JSON", () => {
-  it("round-trips values, including those that JSON lacks", () => {
-    fc.assert(
+  it("round-trips values, including those that JSON lacks", async () => {
+    await fc.assert(
       fc.property(value, (of) => {
         const text = encodeTagged(of === undefined ? null : of);
         const back = decodeTagged(text);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { RepeatedMessages } from "../src/bus/repeated-messages.ts";
 
@@ -31,7 +31,7 @@ it("parses only once the messages of a subject that differ only in their sequenc
   expect(read).toEqual([message(2, 9), message(4, 9), '{"number":1}']);
 });
 
-it("returns the same results as parsing every message", () => {
+it("returns the same results as parsing every message", async () => {
   const heads = fc.constantFrom('{"a":1', '{"a":2', '{"a":1}', '{"a":{"b":1', '{"a":"\\', '{"sequence":5');
   const ends = fc.constantFrom(
     "",
@@ -41,7 +41,7 @@ it("returns the same results as parsing every message", () => {
     ',"sequence":01}',
     ',"sequence":1}}',
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(heads, ends), { minLength: 30, maxLength: 60 }), (parts) => {
       const { take } = reader();
       for (const text of parts.map((each) => each.join(""))) expect(take("one", text)).toEqual(parsed(text));

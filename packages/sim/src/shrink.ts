@@ -34,7 +34,7 @@ export async function shrink(
     actions: failed.schedule.actions.filter((action) => action.atUs <= violation.atUs),
   };
   if ((await attempt({ ...best, noise: QUIET })) !== null) best = { ...best, noise: QUIET };
-  for (let parts = 2; best.actions.length > 0; ) {
+  for (let parts = 2; best.actions.length > 0;) {
     const fewer = await withoutAPart(best, parts, attempt);
     if (fewer !== null) {
       best = fewer;

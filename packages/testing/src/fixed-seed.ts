@@ -1,5 +1,5 @@
 // A vitest setup file for every project that runs in parallel.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SEED } from "./series.ts";
 
 fc.configureGlobal({ seed: SEED });

@@ -1,5 +1,5 @@
 /** Input for the property tests of parsers that strangers can reach. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /**
  * Random bytes, or one of the samples with up to three places overwritten, inserted or cut out. Random bytes alone would

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { SEED, until } from "../src/index.ts";
 import { readSeed } from "../src/series.ts";
@@ -18,8 +18,8 @@ test("until does not poll again after an error", async () => {
   await expect(until("nothing", () => Promise.reject(new Error("broken")))).rejects.toThrow(/^broken$/);
 });
 
-test("fast-check has the fixed seed", () => {
-  expect(fc.check(fc.property(fc.nat(), () => true)).seed).toBe(SEED);
+test("fast-check has the fixed seed", async () => {
+  await expect(fc.assert(fc.property(fc.nat(), () => false))).rejects.toThrow(`seed: ${SEED},`);
 });
 
 test("a seed is a number", () => {

@@ -10,7 +10,7 @@ import { connect } from "node:tls";
 import { createClusterCertificate, createLogger, KEY_FILES, writeRunFileSync } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { mentioning, SEED, until } from "@quorate/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeAll, expect, it, vi } from "vitest";
 import { WebSocket } from "ws";
 import { AddressListener } from "../src/address-listener.ts";
@@ -146,7 +146,7 @@ it("survives malformed requests, and lets none of them in", { timeout: 60_000 },
     "POST /api/v1/actions HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n",
   ];
   const edits = [fc.constantFrom(...valid), fc.nat(110), fc.nat(6), fc.uint8Array({ maxLength: 6 })] as const;
-  const property = fc.asyncProperty(...edits, async (sent, at, removed, added) => {
+  const property = fc.property(...edits, async (sent, at, removed, added) => {
     const socket = connect({ host, port, ca }).on("error", () => {});
     socket.end(Buffer.concat([Buffer.from(sent.slice(0, at)), added, Buffer.from(sent.slice(at + removed))]));
     expect(await text(socket).catch(() => "")).not.toContain("cluster_name");

@@ -1,7 +1,7 @@
 /** Malformed requests to the console, as bytes on a connection, so that they also reach the handling of WebSockets. */
 import { connect } from "node:net";
 import { malformed } from "@quorate/testing/malformed";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { startScreenSite } from "./screen-site.ts";
 
@@ -50,7 +50,7 @@ it("no malformed request logs in, opens a screen or causes an internal error, an
     request("DELETE /api/v1/session", [wrongCookie]),
     request("GET /%2e%2e/assets/%2e%2e%2fauthkey", []),
   );
-  const isRefused = fc.asyncProperty(requests, async (bytes) => {
+  const isRefused = fc.property(requests, async (bytes) => {
     const answer = await send(bytes, false);
     expect(answer).not.toMatch(/^HTTP\/1.1 (101|500)|^set-cookie: [^=]+=[^;]|"role"|kkkkkkkk/im);
   });

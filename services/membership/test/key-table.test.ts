@@ -4,7 +4,7 @@ import { COMMON_KEY, haveOwnKeys, type NodeConfig, type NodeId } from "@quorate/
 import { nextKeys } from "@quorate/core-membership";
 import { type HostKey, makeHostKey, readHostKeys } from "@quorate/runtime";
 import { seededBytes, temporaryDirectory } from "@quorate/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, describe, expect, it } from "vitest";
 import { clusterKeyOf } from "../src/wire/key-file.ts";
 import { KeyTable } from "../src/wire/key-table.ts";
@@ -110,8 +110,8 @@ const round = fc.record({
 });
 
 describe("a change of the hosts' keys", () => {
-  it("never cuts two hosts off from each other, despite absences, restarts and interruptions", () => {
-    fc.assert(
+  it("never cuts two hosts off from each other, despite absences, restarts and interruptions", async () => {
+    await fc.assert(
       fc.property(fc.array(round, { maxLength: 24 }), fc.boolean(), (rounds, endsCommon) => {
         const hosts = NODES.map((node) => new Host(node));
         let newest = listOf(() => undefined);

@@ -3,7 +3,7 @@ import { membershipConfigOf, startMembership, stepMembership } from "@quorate/co
 import { readClusterConfig } from "@quorate/corosync-conf";
 import { CLUSTER_CONF, seededBytes } from "@quorate/testing";
 import { malformed } from "@quorate/testing/malformed";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { DatagramReceiver } from "../src/datagram-receiver.ts";
 import { clusterKeyOf } from "../src/wire/key-file.ts";
@@ -47,7 +47,7 @@ const forged = fc
     return sealed(sealer, heartbeatOf(node, incarnation), 0, WRONG_KEY);
   });
 
-it("passes on no malformed or forged datagram, keeps nothing for each, and still hears its peer", () => {
+it("passes on no malformed or forged datagram, keeps nothing for each, and still hears its peer", async () => {
   const { receiver, seen, heartbeat, probe } = listen();
   const [nextHeartbeat, nextProbe] = [heartbeat(), probe()];
   const refuses = fc.property(fc.oneof(malformed(nextHeartbeat, nextProbe), forged), (datagram) => {
@@ -55,7 +55,7 @@ it("passes on no malformed or forged datagram, keeps nothing for each, and still
     receiver.takeProbe(datagram, "vmbr0", 2);
     expect(seen).toMatchObject({ heartbeats: 1, probes: 0 });
   });
-  fc.assert(refuses, { numRuns: 2000 });
+  await fc.assert(refuses, { numRuns: 2000 });
   expect(receiver.counters).toMatchObject({ refused_unauthentic: expect.any(Number) });
   expect(Object.keys(receiver.counters).length).toBeLessThan(20);
   // All of them arrived within a second, which allows one hint for each peer.

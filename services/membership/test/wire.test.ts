@@ -4,7 +4,7 @@ import { deflateRawSync } from "node:zlib";
 import { QuorateError } from "@quorate/contracts";
 import type { Heartbeat } from "@quorate/core-membership";
 import { seededBytes, temporaryDirectory } from "@quorate/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, describe, expect, it } from "vitest";
 import { deriveKey, sealContent } from "../src/wire/cipher.ts";
 import { clusterHashOf, DATAGRAM_BYTES_MAX, PROTOCOL_VERSION, writeEnvelope } from "../src/wire/envelope.ts";
@@ -14,7 +14,7 @@ import { voterStateOf, CLUSTER, heartbeatOf, KEY, openerOf, sealed, sealerOf } f
 const pass = (): null => null;
 
 describe("the datagram format", () => {
-  it("opens what was sealed, on every ring, with and without a voter state", () => {
+  it("opens what was sealed, on every ring, with and without a voter state", async () => {
     const hears = fc.array(
       fc.record({
         node: fc.integer({ min: 1, max: 0xffff_ffff }),
@@ -25,7 +25,7 @@ describe("the datagram format", () => {
       }),
       { maxLength: 20 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 0xffff_ffff }),
         fc.integer({ min: 1, max: 2 ** 48 - 1 }),
@@ -90,9 +90,9 @@ describe("the datagram format", () => {
 describe("the opener", () => {
   const good = sealed(sealerOf(4, 9), heartbeatOf(4, 9, { ballot: voterStateOf(4, 1) }));
 
-  it("refuses garbage and truncated, oversized or extended datagrams without throwing", () => {
+  it("refuses garbage and truncated, oversized or extended datagrams without throwing", async () => {
     const opener = openerOf();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 600 }), (bytes) => {
         expect(opener.open(Buffer.from(bytes), 0, pass).ok).toBe(false);
       }),

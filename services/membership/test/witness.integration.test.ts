@@ -10,7 +10,7 @@ import { createLogger, makeHostKey, writeStateFileSync } from "@quorate/runtime"
 import { freePort } from "@quorate/runtime/test/free-port";
 import { seededBytes, temporaryDirectory, until } from "@quorate/testing";
 import { malformed } from "@quorate/testing/malformed";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { clusterKeyOf } from "../src/wire/key-file.ts";
 import { KeyTable } from "../src/wire/key-table.ts";
@@ -89,7 +89,7 @@ describe("the witness", () => {
       const datagram = orThrow(seal(RING, keys.keyFor(WITNESS), WITNESS));
       const forged = Buffer.from(datagram);
       forged[forged.length - 1] = (forged.at(-1) ?? 0) ^ 1;
-      for (const each of [forged, ...fc.sample(malformed(datagram), 100)])
+      for (const each of [forged, ...(await fc.sample(malformed(datagram), { numRuns: 100 }))])
         await new Promise((resolve) => stranger.send(each, port, "127.0.0.1", resolve));
       const socket = sockets[index];
       if (socket === undefined) throw new Error("no socket");

@@ -21,7 +21,7 @@ export function planReturn(
     })
     .sort((left, right) => comparePriority(left.running, right.running));
   // A VM that stays may hold back the rest of its group, so the others are tried again without it.
-  for (let refused = firstRefused(layout, returning, node); refused !== null; ) {
+  for (let refused = firstRefused(layout, returning, node); refused !== null;) {
     const { vm } = refused;
     stays.push(refused);
     returning = returning.filter(({ running }) => running.vm !== vm);

@@ -49,7 +49,7 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
   const fenceWaitsMs = longestFenceWaitsMs(context);
   placeAll(context, true);
   // A VM that loses its host gives up the disks that were attached to it, and other VMs may be waiting for them.
-  for (let before = Infinity, held = heldByDisks(context); held > 0 && held < before; ) {
+  for (let before = Infinity, held = heldByDisks(context); held > 0 && held < before;) {
     placeAll(context, true);
     [before, held] = [held, heldByDisks(context)];
   }

@@ -1,5 +1,5 @@
 import { type Span, ZERO_BLOCK } from "@quorate/contracts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   BLOCK_BYTES,
@@ -32,7 +32,7 @@ class Copies {
   /** `beforeRead` is the guest. */
   compare(disk: Span, beforeRead: (count: number) => void = () => {}) {
     const steps = compareCopies([disk]);
-    for (let reads = 0, step = steps.next(); ; ) {
+    for (let reads = 0, step = steps.next(); ;) {
       if (step.done === true) return step.value;
       const request = step.value;
       let answer: CompareAnswer;
@@ -62,10 +62,10 @@ describe("the comparison of two copies", () => {
     expect(copies.readBytes).toBe(DISK.bytes);
   });
 
-  it("finds each hole, and no block that the guest has written meanwhile", () => {
+  it("finds each hole, and no block that the guest has written meanwhile", async () => {
     const block = fc.oneof(fc.nat(LAST_BLOCK), fc.constantFrom(0, 1, 255, 256, 4095, 4096, LAST_BLOCK));
     const writes = fc.array(fc.array(block, { maxLength: 3 }), { maxLength: 30 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(block, { maxLength: 5 }), writes, (holes, guest) => {
         const copies = new Copies();
         const untouched = holes.filter((hole) => !guest.flat().includes(hole)).sort((a, b) => a - b);

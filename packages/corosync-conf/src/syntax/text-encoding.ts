@@ -23,7 +23,7 @@ function decodeDamaged(bytes: Uint8Array): string {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   const parts: string[] = [];
   let whole = 0;
-  for (let start = 0; start < buffer.length; ) {
+  for (let start = 0; start < buffer.length;) {
     const length = sequenceLength(buffer, start);
     if (isUtf8(buffer.subarray(start, start + length))) {
       start += length;

@@ -111,15 +111,7 @@ export interface ObservedVm {
  * - `reverted`: it was ended for a revert to a snapshot.
  */
 export type VmEnd =
-  | "shut-down"
-  | "destroyed"
-  | "terminated"
-  | "saved"
-  | "died"
-  | "panicked"
-  | "hung"
-  | "migrated"
-  | "reverted";
+  "shut-down" | "destroyed" | "terminated" | "saved" | "died" | "panicked" | "hung" | "migrated" | "reverted";
 
 /** Something that has happened to a guest whose process goes on. */
 export interface GuestEvent {

@@ -2,8 +2,7 @@ import type { StorageEndpoint } from "../storage/endpoints.ts";
 
 /** `refused`: the server is up, but nothing listens on the port. `silent`: there was no reply in time, or no route. */
 export type StorageReachability =
-  | { readonly kind: "answers" }
-  | { readonly kind: "refused" | "silent"; readonly message: string };
+  { readonly kind: "answers" } | { readonly kind: "refused" | "silent"; readonly message: string };
 
 /**
  * Checks whether this host can reach a storage server, by starting a TCP handshake and aborting it. The probe works

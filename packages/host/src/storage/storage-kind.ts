@@ -122,8 +122,7 @@ export interface Recognition {
  * instance. It is null if the source has prepared nothing, as for a VM that is being adopted.
  */
 export type Arrival =
-  | { readonly by: "start" }
-  | { readonly by: "migration"; readonly handover: string | null };
+  { readonly by: "start" } | { readonly by: "migration"; readonly handover: string | null };
 
 /** The core's `StorageUser` documents these. */
 export interface JoiningUse {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { pingAgent, signOfBackup } from "../../src/hypervisor/guest-checks.ts";
 import { type DomainCommand, toVirshError } from "../../src/hypervisor/virsh.ts";
@@ -38,7 +38,7 @@ it("whatever error a guest agent words, its probe fails with one short line, and
     " ".repeat(20_000),
   );
   const words = fc.array(fc.oneof(phrases, fc.string({ unit: "binary" }))).map((parts) => parts.join(""));
-  const isShort = fc.asyncProperty(words, async (text) => {
+  const isShort = fc.property(words, async (text) => {
     const message = `internal error: unable to execute QEMU agent command 'guest-get-time': ${text}.`;
     const failure = await pingAgent((command) => Promise.reject(toVirshError(command("")[0] ?? "", message)));
     expect(failure).toMatch(/^\P{Cc}{1,2100}$/u);

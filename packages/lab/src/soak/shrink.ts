@@ -10,7 +10,7 @@ export async function shrink<Step>(
   let steps = failing;
   for (let size = Math.ceil(steps.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
     // The last step is the one that failed, so it stays.
-    for (let from = 0; from < steps.length - 1 && hasTime(); ) {
+    for (let from = 0; from < steps.length - 1 && hasTime();) {
       const to = Math.min(from + size, steps.length - 1);
       const shorter = await fails([...steps.slice(0, from), ...steps.slice(to)]);
       if (shorter === null) from = to;

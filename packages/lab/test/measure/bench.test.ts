@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { Results, type Sample } from "../../src/bench/results.ts";
 import { SERIES } from "../../src/bench/series.ts";
@@ -16,8 +16,8 @@ describe("percentiles", () => {
     expect(summarize([])).toBeNull();
   });
 
-  it("are ordered: median, p99, max", () => {
-    fc.assert(
+  it("are ordered: median, p99, max", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer(), { minLength: 1 }), (values) => {
         const summary = summarize(values);
         expect(values).toContain(summary?.median);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type Frame, FrameReader } from "../../src/watch/frames.ts";
 
@@ -108,7 +108,7 @@ describe("the capture's frames", () => {
     expect(read(record(1, 1, 0x0806, Buffer.alloc(3)), record(1, 1, 0x0800, Buffer.alloc(3)))).toEqual([]);
   });
 
-  it("are the same however the stream is split into chunks", () => {
+  it("are the same however the stream is split into chunks", async () => {
     const records = [
       record(1000.5, 1, 0x0806, arp(2, VIP, CLIENT)),
       record(1001.25, 2, 0x0800, ipv4(6, VIP, CLIENT, tcp(0x12))),
@@ -117,7 +117,7 @@ describe("the capture's frames", () => {
     const converged = Buffer.concat([header(), ...records]);
     const expected = read(...records);
     expect(expected).toHaveLength(3);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: converged.length })), (cuts) => {
         const reader = new FrameReader([VIP], OBSERVER);
         const edges = [0, ...cuts.toSorted((left, right) => left - right), converged.length];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Tally } from "../../src/watch/tally.ts";
 
@@ -36,8 +36,8 @@ describe("silence", () => {
     expect(meter.report(500).silence.arp).toMatchObject({ longestMs: 500, open: true, answers: 0 });
   });
 
-  it("is at least as long as every gap between consecutive answers", () => {
-    fc.assert(
+  it("is at least as long as every gap between consecutive answers", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 10_000 }), { maxLength: 50 }), (times) => {
         const meter = tally();
         const sorted = times.toSorted((left, right) => left - right);
@@ -94,8 +94,8 @@ describe("two holders", () => {
     expect(meter.report(100).dualMs).toBe(0);
   });
 
-  it("are detected in any frame order, and never if one ended before the other began", () => {
-    fc.assert(
+  it("are detected in any frame order, and never if one ended before the other began", async () => {
+    await fc.assert(
       fc.property(
         fc.record({
           end: fc.integer({ min: 50, max: 400 }),

@@ -21,7 +21,7 @@ export function debFields(archive: Buffer) {
  */
 function controlOf(archive: Buffer): string | null {
   if (archive.subarray(0, 8).toString("latin1") !== "!<arch>\n") return null;
-  for (let at = 8; at + 60 <= archive.length; ) {
+  for (let at = 8; at + 60 <= archive.length;) {
     const header = archive.subarray(at, at + 60).toString("latin1");
     const size = Number(header.slice(48, 58));
     const content = archive.subarray(at + 60, at + 60 + size);
@@ -40,7 +40,7 @@ function unpacked(content: Buffer): Buffer {
 }
 
 function fileInTar(tar: Buffer, wanted: string): string | null {
-  for (let at = 0; at + 512 <= tar.length; ) {
+  for (let at = 0; at + 512 <= tar.length;) {
     const text = (from: number, to: number) =>
       tar
         .subarray(at + from, at + to)

@@ -95,7 +95,7 @@ export function writeFileDurablySync(
     const file = openSync(temporary, "wx", options.mode ?? 0o600);
     try {
       fchmodSync(file, options.mode ?? 0o600);
-      for (let written = 0; written < bytes.length; ) written += writeSync(file, bytes, written);
+      for (let written = 0; written < bytes.length;) written += writeSync(file, bytes, written);
       fsyncSync(file);
     } finally {
       closeSync(file);

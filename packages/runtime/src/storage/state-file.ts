@@ -228,7 +228,7 @@ export function writeStateFileSync(path: string, state: unknown): void {
 export function overwriteStateFileSync(file: number, path: string, state: unknown): void {
   const bytes = Buffer.from(encode(state));
   try {
-    for (let done = 0; done < bytes.length; ) done += writeSync(file, bytes, done, bytes.length - done, done);
+    for (let done = 0; done < bytes.length;) done += writeSync(file, bytes, done, bytes.length - done, done);
     ftruncateSync(file, bytes.length);
     fdatasyncSync(file);
   } catch (error) {

@@ -105,7 +105,7 @@ export class TwoSlotStateFile {
       const file = openSync(this.#path, constants.O_WRONLY | constants.O_NOFOLLOW);
       try {
         if (fstatSync(file).size !== 2 * bytes.length) return false;
-        for (let done = 0; done < bytes.length; )
+        for (let done = 0; done < bytes.length;)
           done += writeSync(file, bytes, done, bytes.length - done, index * bytes.length + done);
         fdatasyncSync(file);
         return true;

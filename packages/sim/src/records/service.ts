@@ -117,6 +117,7 @@ export class RecordsService {
     return cluster !== null && this.store.state.quorum?.leader !== self;
   }
 
+  // oxlint-disable-next-line no-unused-private-class-members -- a peer calls it
   private sync(sync: RecordsSync, reply: (status: RecordsStatus | null) => void): void {
     this.catchUp(sync.from, sync.ref, () => {
       const id = this.nextId++;

@@ -129,6 +129,7 @@ export class VmActor {
     this.loop.configure(this.settings());
   }
 
+  // oxlint-disable-next-line no-unused-private-class-members -- another actor calls it
   private receive({ topic, body }: VmMessage): void {
     if (topic === "report") {
       this.host.disk.vmReplica.set(body.node, body.records);

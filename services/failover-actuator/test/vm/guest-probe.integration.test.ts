@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { malformed } from "@quorate/testing/malformed";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
 import { probeNetwork } from "../../src/vm/guest-probe.ts";
 
@@ -60,7 +60,7 @@ describe("a probe", () => {
     const port = await listen((socket) => socket.once("data", () => socket.end(answer)));
     const tlsHello = Buffer.from(`160303002a020000260303${"00".repeat(32)}00130100`, "hex");
     const answers = malformed(valid, "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 503 No\r\n\r\n", tlsHello);
-    const isShort = fc.asyncProperty(answers, fc.constantFrom("http", "https"), async (bytes, scheme) => {
+    const isShort = fc.property(answers, fc.constantFrom("http", "https"), async (bytes, scheme) => {
       answer = bytes;
       const { failure, exemption } = await probeNetwork({
         kind: "http",

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { SCREEN_CHUNK_BYTES } from "@quorate/contracts";
 import { mentioning, temporaryDirectory, until } from "@quorate/testing";
 import { malformed } from "@quorate/testing/malformed";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { HostScreens, SCREENS_LIMIT } from "../../src/vm/screen/host-screens.ts";
 import { Pace } from "../../src/vm/screen/pace.ts";
@@ -71,7 +71,7 @@ describe("a host's screens", () => {
     const greetings = malformed(GREETING).filter(
       (bytes) => bytes.length > 0 && !String(bytes).startsWith("RFB "),
     );
-    const isRefused = fc.asyncProperty(greetings, async (greeting) => {
+    const isRefused = fc.property(greetings, async (greeting) => {
       const { screens, clients } = await hostWith(greeting);
       await expect(screens.open("vm1")).rejects.toThrow(mentioning("another program"));
       await until("the connection's end", () => clients[0]?.closed === true);

@@ -17,7 +17,7 @@ export async function restartVm(dialogue: Dialogue, vm: string, log: CopyLog): P
   let term = await retryTransient(() => orderRestart(dialogue, vm), ["NOT_MASTER", "MACHINE_BUSY"]);
   dialogue.print([`${vm}: restarting`]);
   let waits: string | null = null;
-  for (const endMs = dialogue.nowMs() + RESTART_LIMIT_MS; dialogue.nowMs() < endMs; ) {
+  for (const endMs = dialogue.nowMs() + RESTART_LIMIT_MS; dialogue.nowMs() < endMs;) {
     await dialogue.sleep(POLL_MS);
     const known = await fetchVmKnowledge(bus, nodeId, { vms: [vm] }).catch(nullIfExpected);
     if (known === null) continue;

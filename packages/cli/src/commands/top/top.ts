@@ -58,7 +58,7 @@ export async function showTop(paths: NodeDirs, output: Output): Promise<void> {
   const end = untilQuit();
   output.write(ENTER);
   try {
-    for (let isOver = false; !isOver; ) {
+    for (let isOver = false; !isOver;) {
       // A serial terminal may report a size of 0.
       const columns = Math.max(process.stdout.columns, 40);
       const rows = Math.max(process.stdout.rows, 12);

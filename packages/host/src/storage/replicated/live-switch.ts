@@ -151,7 +151,7 @@ async function abortJobs(domain: RunningDomain, disks: readonly Disk[]): Promise
 
 /** The jobs have nothing to copy, and virsh's own wait would add half a second for each. */
 async function untilReady(domain: RunningDomain, disks: readonly Disk[]): Promise<void> {
-  for (const endMs = performance.now() + READY_TIMEOUT_MS; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + READY_TIMEOUT_MS; performance.now() < endMs;) {
     const live = disksOf(await domain.read());
     const mirrors = disks.map(({ target, element }) => child(live.get(target) ?? element, "mirror"));
     if (mirrors.includes(null)) break;

@@ -108,7 +108,7 @@ export async function cutSmallDisk(
   const series = new Series(pair, seed, onChecked);
   pair.cores.resyncMibPerS = 8;
   await series.begin();
-  for (let done = 0; done < cuts; ) {
+  for (let done = 0; done < cuts;) {
     let phase = series.pick<Phase>(["writes", "writes", "rebuild", "grow"]);
     do {
       // A copy that is not synchronous needs an operator if it crashes as the source of a stopped VM's resync.

@@ -21,8 +21,7 @@ interface ObstacleDeps {
 
 /** Without an obstacle, the gate has to open for these NICs. */
 type Verdict =
-  | { readonly obstacle: string }
-  | { readonly obstacle: null; readonly nics: VmDefinition["nics"] };
+  { readonly obstacle: string } | { readonly obstacle: null; readonly nics: VmDefinition["nics"] };
 
 export async function judgeStart(
   deps: ObstacleDeps,

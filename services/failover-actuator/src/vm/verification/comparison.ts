@@ -61,7 +61,7 @@ export class ComparisonRun {
 
   /** Repeats `work` until it succeeds with copies that are comparable before and after it. */
   async whileComparable<Result>(work: () => Promise<Result>): Promise<Result> {
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       await this.untilComparable();
       try {
         const result = await work();
