@@ -20,7 +20,12 @@ export type Frame = {
   vip: string;
   /** The destination address (IPv6 as 32 hex digits). For ARP it is the target protocol address. */
   to: string;
+  /** Present for a TCP segment with a timestamp. */
+  segment?: Segment;
 };
+
+/** `clockMs` is the sender's timestamp (TSval of RFC 7323), which Linux counts in milliseconds. */
+type Segment = { toPort: number; clockMs: number };
 
 const PCAP_HEADER = 24;
 const RECORD_HEADER = 16;
@@ -84,11 +89,12 @@ export class FrameReader {
     }
     const vip = this.#vips.get(parsed.from);
     if (vip === undefined) return null;
-    return { atMs, port, kind: parsed.kind === "tick" ? "other" : parsed.kind, vip, to: parsed.to };
+    const { kind, to, segment } = parsed;
+    return { atMs, port, kind: kind === "tick" ? "other" : kind, vip, to, ...(segment && { segment }) };
   }
 }
 
-type ParsedPacket = { kind: FrameKind; from: string; to: string };
+type ParsedPacket = { kind: FrameKind; from: string; to: string; segment?: Segment | null };
 
 /** The packet parsers, by EtherType. */
 const READERS = new Map([
@@ -111,7 +117,8 @@ function readIpv4(packet: Buffer): ParsedPacket | null {
   const from = ipv4At(packet, 12);
   const to = ipv4At(packet, 16);
   const payload = packet.subarray(headerLength, packet.readUInt16BE(2));
-  return { kind: kindOfPayload(packet[9] ?? 0, payload), from, to };
+  const protocol = packet[9] ?? 0;
+  return { kind: kindOfPayload(protocol, payload), from, to, segment: segmentOf(protocol, payload) };
 }
 
 function readIpv6(packet: Buffer): ParsedPacket | null {
@@ -125,7 +132,7 @@ function readIpv6(packet: Buffer): ParsedPacket | null {
     const solicited = ((payload[4] ?? 0) & 0x40) !== 0;
     return { kind: solicited ? "arp-reply" : "arp-announcement", from: ipv6At(payload, 8), to };
   }
-  return { kind: kindOfPayload(next, payload), from, to };
+  return { kind: kindOfPayload(next, payload), from, to, segment: segmentOf(next, payload) };
 }
 
 const TICK_PORT = 9;
@@ -152,6 +159,21 @@ function kindOfPayload(protocol: number, payload: Buffer): FrameKind {
     default:
       return "other";
   }
+}
+
+const OPTION_PADDING = 1;
+const OPTION_TIMESTAMP = 8;
+
+function segmentOf(protocol: number, payload: Buffer): Segment | null {
+  if (protocol !== 6) return null;
+  const options = payload.subarray(20, ((payload[12] ?? 0) >> 4) * 4);
+  for (let at = 0; at + 10 <= options.length;) {
+    if (options[at] === OPTION_TIMESTAMP) {
+      return { toPort: payload.readUInt16BE(2), clockMs: options.readUInt32BE(at + 2) };
+    }
+    at += options[at] === OPTION_PADDING ? 1 : Math.max(options[at + 1] ?? 0, 2);
+  }
+  return null;
 }
 
 function ipv4At(packet: Buffer, offset: number): string {

@@ -13,6 +13,7 @@ import { captureFilter, type Frame, FrameReader, canonicalAddress } from "./fram
 import { LabProcess } from "./lab-process.ts";
 import type { ObservedNetwork } from "./observed-network.ts";
 import { PROBE_SOURCE_V6, startProbe, type Tick } from "./probe.ts";
+import { SendTimes } from "./send-times.ts";
 import { type ReachKind, Tally, type TallyReport } from "./tally.ts";
 import { Watch } from "./watch.ts";
 import { startStallDetector } from "./stall-detector.ts";
@@ -62,6 +63,7 @@ export class Observer extends Watch<Answer> {
   readonly #switchPid: number;
   readonly #probes: LabProcess[] = [];
   readonly #tallies = new Set<Tally>();
+  readonly #sendTimes = new SendTimes();
   /** Maps the interface index of a switch port to the id of the host behind it. */
   #hosts = new Map<number, number>();
   #bridge = 0;
@@ -195,8 +197,9 @@ export class Observer extends Watch<Answer> {
     if (host === undefined) return;
     const isForClient = frame.vip === this.#vip && this.#clients.has(frame.to);
     const reached = isForClient ? (REACHED[frame.kind] ?? []) : [];
+    const sentAtMs = this.#sendTimes.sentAtMs(frame);
     for (const tally of this.#tallies) {
-      tally.recordHolder(host, frame.vip, frame.atMs);
+      tally.recordHolder(host, frame.vip, sentAtMs);
       for (const kind of reached) tally.reached(kind, frame.atMs);
     }
     const answer: Answer = { host, vip: frame.vip, kind: frame.kind, atMs: frame.atMs };

@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type Frame, FrameReader } from "../../src/watch/frames.ts";
+import { SendTimes } from "../../src/watch/send-times.ts";
 
 const VIP = "172.31.223.100";
 const VIP_V6 = "fd51:223::100";
@@ -131,5 +132,30 @@ describe("the capture's frames", () => {
 
   it("a stream that is not a capture is rejected", () => {
     expect(() => new FrameReader([VIP], OBSERVER).read(Buffer.alloc(64, 1))).toThrow(/pcap/);
+  });
+});
+
+describe("the time at which a segment was sent", () => {
+  /** Linux puts the timestamp after the MSS and SACK options in a SYN-ACK, and after two of padding otherwise. */
+  function segment(atMs: number, flags: number, clockMs: number, { host = 1, toPort = 40_000 } = {}): Buffer {
+    const before = flags === 0x12 ? "020405b40402" : "0101";
+    const options = Buffer.from(`${before}080a${clockMs.toString(16).padStart(8, "0")}00000000`, "hex");
+    const bytes = Buffer.concat([tcp(flags), options]);
+    bytes.writeUInt16BE(toPort, 2);
+    bytes[12] = (bytes.length / 4) << 4;
+    return record(atMs, host, 0x0800, ipv4(6, VIP, CLIENT, bytes));
+  }
+  const opened = segment(1000, 0x12, 0xffff_ff9c);
+
+  it.each([
+    ["its timestamp if it was queued, also when the clock wraps", segment(3000, 0x18, 110), 1210],
+    ["its arrival if it is retransmitted late", segment(3000, 0x18, 1899), 3000],
+    ["its arrival if its connection is unknown", segment(3000, 0x18, 110, { toPort: 40_001 }), 3000],
+    ["its arrival if another host opened the connection", segment(3000, 0x18, 110, { host: 2 }), 3000],
+    ["its arrival if it opens a connection", segment(3000, 0x12, 110), 3000],
+    ["its arrival without a timestamp", record(3000, 1, 0x0800, ipv4(6, VIP, CLIENT, tcp(0x18))), 3000],
+  ])("is %s", (_, late, expectedMs) => {
+    const times = new SendTimes();
+    expect(read(opened, late).map((frame) => times.sentAtMs(frame))).toEqual([1000, expectedMs]);
   });
 });
