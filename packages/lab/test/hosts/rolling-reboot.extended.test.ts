@@ -169,6 +169,16 @@ describe.runIf(process.arch === "x64")("two hosts", LONG, () => {
 
   it("with a witness reboot unnoticed", () => expectUnnoticedReboot());
 
+  it("with a witness do not wait for each other's VMs when one stops", async () => {
+    const second = bed.hosts.host(4);
+    await bed.first.run("quorate node drain 2 --for 1h", LONG);
+    await second.run("systemctl stop quorate; systemctl start quorate", LONG);
+    expect(await second.run("journalctl -b -u quorate -o cat")).not.toContain("may need this node's vote");
+    await bed.settle();
+    await bed.first.run("quorate node undrain 2 --bring-back", LONG);
+    expect(await bed.settle()).toEqual([1, 1, 1]);
+  });
+
   it("with power devices reboot unnoticed, and neither is switched off", async () => {
     for (const host of bed.cluster)
       await host.run("cat > /usr/sbin/fence_lab; chmod +x /usr/sbin/fence_lab; touch /root/power-cuts", {
