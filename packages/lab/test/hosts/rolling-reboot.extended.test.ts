@@ -174,7 +174,7 @@ describe.runIf(process.arch === "x64")("two hosts", LONG, () => {
     await bed.first.run("quorate node drain 2 --for 1h", LONG);
     await second.run("systemctl stop quorate; systemctl start quorate", LONG);
     expect(await second.run("journalctl -b -u quorate -o cat")).not.toContain("may need this node's vote");
-    await bed.settle();
+    await expect.poll(() => said("quorate status"), POLL).toContain("2 of 2 nodes joined");
     await bed.first.run("quorate node undrain 2 --bring-back", LONG);
     expect(await bed.settle()).toEqual([1, 1, 1]);
   });
