@@ -111,6 +111,8 @@ function serveRequests(route: Route, node: number, follower: RecordsFollower): v
     }),
     "machine-definition": ({ digest }: { digest: string }) => ({ xml: definitions.get(digest) }),
     "machine-offer": () => ({ offer }),
+    // The master checks that each host has its certificate, so each answers as the master does.
+    status: async () => (await askRealHost<object>(route, DISTRIBUTOR, "status", {})) ?? {},
     // A member that is slow to find its master fetches the configuration from any host.
     get: ({ ref }: { ref: object }) => ({
       ref,
