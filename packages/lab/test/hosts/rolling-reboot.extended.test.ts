@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { printProgress as print } from "../../src/emulated/progress.ts";
 import { MaintenanceBed, POLL } from "./maintenance-bed.ts";
+import { statusOf } from "./stock-cluster.ts";
 
 const ALL = "quorate node reboot --all --yes";
 const LONG = { timeout: 900_000 };
@@ -174,7 +175,7 @@ describe.runIf(process.arch === "x64")("two hosts", LONG, () => {
     await bed.first.run("quorate node drain 2 --for 1h", LONG);
     await second.run("systemctl stop quorate; systemctl start quorate", LONG);
     expect(await second.run("journalctl -b -u quorate -o cat")).not.toContain("may need this node's vote");
-    await expect.poll(() => said("quorate status"), POLL).toContain("2 of 2 nodes joined");
+    await expect.poll(async () => (await statusOf(bed.first))?.votes?.present, POLL).toBe(3);
     await bed.first.run("quorate node undrain 2 --bring-back", LONG);
     expect(await bed.settle()).toEqual([1, 1, 1]);
   });
