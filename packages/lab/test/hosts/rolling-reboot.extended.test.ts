@@ -172,11 +172,11 @@ describe.runIf(process.arch === "x64")("two hosts", LONG, () => {
 
   it("with a witness do not wait for each other's VMs when one stops", async () => {
     const second = bed.hosts.host(4);
-    await bed.first.run("quorate node drain 2 --for 1h", LONG);
-    await second.run("systemctl stop quorate; systemctl start quorate", LONG);
+    await bed.first.run("quorate node drain 2 --for 1h");
+    await second.run("systemctl stop quorate; systemctl start quorate");
     expect(await second.run("journalctl -b -u quorate -o cat")).not.toContain("may need this node's vote");
     await expect.poll(async () => (await statusOf(bed.first))?.votes?.present, POLL).toBe(3);
-    await bed.first.run("quorate node undrain 2 --bring-back", LONG);
+    await bed.first.run("quorate node undrain 2 --bring-back");
     expect(await bed.settle()).toEqual([1, 1, 1]);
   });
 
