@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import * as scenarios from "./power-cuts/scenarios.ts";
 import * as skippedFlushes from "./power-cuts/skipped-flushes.ts";
 import { cutLargeDisk, cutSmallDisk } from "./power-cuts/series.ts";
+import { stallPeer } from "./power-cuts/stalled-peer.ts";
 
 const SERIES_TIMEOUT_MS = 4 * 3_600_000;
 const LOST_WRITES = /^node-\d lacks \d+ acknowledged writes/;
@@ -96,6 +97,20 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
 
   it("goes on alone while its run directory is full", async () => {
     await expect(scenarios.goOnAloneWithFullRun()).resolves.toBeUndefined();
+  });
+
+  describe("whose send buffer is full", () => {
+    it("drops a silent peer at the ping timeout", async () => {
+      expect(await stallPeer("checkout", "network")).toBe("ping");
+    });
+
+    it("waited for the write timeout with 7fccb395", async () => {
+      expect(await stallPeer("7fccb395", "network")).toBe("write");
+    });
+
+    it("drops a peer that answers but does not write at the write timeout", async () => {
+      expect(await stallPeer("checkout", "disk")).toBe("write");
+    });
   });
 
   it("resyncs discarded blocks by discarding them", async () => {

@@ -8,8 +8,8 @@ export const RESOURCE_PREFIX = "quorate-";
 export const DISKS_MAXIMUM = 32;
 /** Far above the minor numbers that people choose. */
 const FIRST_MINOR = 100_000;
-/** A peer that answers but does not write is dropped after 35 times 0.9 s. The timeout must be below the intervals. */
-const WRITE_TIMEOUT = "timeout 9; ko-count 35;";
+/** A peer that answers but does not write is dropped after this many tenths of a second, or a little more. */
+const WRITE_TIMEOUT_TENTHS = 315;
 /** As many extents of 4 MiB as the metadata has room for. A write to another one first waits for two flushes. */
 const ACTIVITY_LOG = "al-extents 6433;";
 
@@ -37,8 +37,6 @@ export function resourceFile(record: Replication, settings: ResourceSettings): s
     (_, volume) =>
       `  volume ${volume} { device minor ${firstMinorOf(record) + volume}; disk "${run}/${volume}.disk"; meta-disk "${run}/${volume}.mapped"; }`,
   );
-  // A silent peer is pinged after a second, DRBD's shortest interval, and then has a token to answer.
-  const pingTenths = clamp(Math.round(tokenMs / 100), 5, 300);
   const [name, user] = [RESOURCE_PREFIX + record.id, vmUser(record.vmNumber)];
   // The kernel waits for a handler, and a disconnect waits for the kernel, so the handler leaves that in the background.
   const killVm = `setpriv --reuid ${user} --regid ${user} --clear-groups sh -c 'kill -KILL -1'`;
@@ -47,8 +45,7 @@ resource ${name} {
   net {
     protocol C;
     cram-hmac-alg sha256; shared-secret "${secretOfPair(record)}";
-    ping-int 1; connect-int 1; ping-timeout ${pingTenths};
-    ${WRITE_TIMEOUT}
+    ${timeouts(tokenMs)}
     max-buffers ${buffersFor(resyncMibPerS)};
   }
   disk {
@@ -67,6 +64,20 @@ ${volumes.join("\n")}
   on ${RESOURCE_PREFIX}peer { address ${endpoint(peerAddress ?? (isIPv6(ownAddress) ? "::1" : "127.0.0.1"), record.port)}; }
 }
 `;
+}
+
+/**
+ * A silent peer is pinged after a second, DRBD's shortest interval, and then has a token to answer.
+ *
+ * A send that is blocked for `timeout` pings again, which restarts the ping's timeout. So `timeout` must be the longer of
+ * the two, by more than the eighth that a kernel timer may be late. The connection closes only when the blocked send ends,
+ * which can take three times `timeout`. The limit of 8 s keeps that within the write timeout.
+ */
+function timeouts(tokenMs: number): string {
+  const pingTenths = clamp(Math.round(tokenMs / 100), 5, 80);
+  const sendTenths = Math.ceil(pingTenths * 1.25);
+  const sends = Math.ceil(WRITE_TIMEOUT_TENTHS / sendTenths);
+  return `ping-int 1; connect-int 1; ping-timeout ${pingTenths}; timeout ${sendTenths}; ko-count ${sends};`;
 }
 
 /**
