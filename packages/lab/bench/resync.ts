@@ -17,6 +17,8 @@ await using pair = await PowerCutPair.boot({
   versions: [version, version],
 });
 const { cores, first, second } = pair;
+// The network device of User-Mode Linux hangs when a resync has filled the memory with cached pages.
+for (const { host } of cores.members) await host.run("echo 65536 >/proc/sys/vm/min_free_kbytes");
 cores.resyncMibPerS = Number(limit);
 await pair.launch();
 await pair.untilWhole();
