@@ -17,7 +17,7 @@ await using pair = await PowerCutPair.boot({
   versions: [version, version],
 });
 const { cores, first, second } = pair;
-// The network device of User-Mode Linux hangs when a resync has filled the memory with cached pages.
+// Without this reserve, the network device of User-Mode Linux often hangs once a resync has filled the page cache.
 for (const { host } of cores.members) await host.run("echo 65536 >/proc/sys/vm/min_free_kbytes");
 cores.resyncMibPerS = Number(limit);
 await pair.launch();

@@ -4,7 +4,7 @@ import type { HostContext } from "../../tools/host-context.ts";
 import { runTool, toolFailed } from "../../tools/run-tool.ts";
 import { COPY_DATA_SCRIPT } from "./copy-data.embedded.ts";
 import { RUN_DIRECTORY } from "./drbd-host.ts";
-import { LONGEST_WRITE_SECONDS } from "./resource-file.ts";
+import { WRITE_TIMEOUT_MAXIMUM_SECONDS } from "./resource-file.ts";
 
 const TIMEOUT_MS = 60_000;
 const OUTPUT_LIMIT_BYTES = 2 * 1024 ** 2;
@@ -44,7 +44,7 @@ export class CopyData {
 
   /** Resolves when the writes that this host's guest has begun have reached both copies. */
   async settle(id: string): Promise<void> {
-    await this.#step("settle", id, [LONGEST_WRITE_SECONDS]);
+    await this.#step("settle", id, [WRITE_TIMEOUT_MAXIMUM_SECONDS]);
   }
 
   /** Names the process that manages this host's resources. */

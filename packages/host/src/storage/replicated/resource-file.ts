@@ -10,8 +10,8 @@ export const DISKS_MAXIMUM = 32;
 const FIRST_MINOR = 100_000;
 /** A peer that answers but does not write is dropped after this many tenths of a second, rounded up to whole send timeouts. */
 const WRITE_TIMEOUT_TENTHS = 315;
-/** No write waits longer for such a peer: a send timeout is at most 10 s, and a kernel timer may be late by an eighth. */
-export const LONGEST_WRITE_SECONDS = Math.ceil((WRITE_TIMEOUT_TENTHS / 10 + 10) * 1.125);
+/** DRBD has dropped such a peer by then at any token: a send timeout is at most 10 s, and a kernel timer may be late by an eighth. */
+export const WRITE_TIMEOUT_MAXIMUM_SECONDS = Math.ceil((WRITE_TIMEOUT_TENTHS / 10 + 10) * 1.125);
 /** As many extents of 4 MiB as the metadata has room for. A write to another one first waits for two flushes. */
 const ACTIVITY_LOG = "al-extents 6433;";
 

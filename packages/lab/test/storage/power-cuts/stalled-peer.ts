@@ -8,7 +8,8 @@ const LARGE_WRITE = `dd if=/dev/zero of=/dev/drbd${MINOR} bs=8M seek=1 count=1 o
 /** Returns which of DRBD's timeouts has ended the connection. It throws if a copy then lacks a write. */
 export async function stallPeer(version: Version, part: "network" | "disk"): Promise<"ping" | "write"> {
   await using pair = await PowerCutPair.boot({
-    ...{ sizesMib: [16], strideBytes: 16 * MIB },
+    sizesMib: [16],
+    strideBytes: 16 * MIB,
     versions: [version, version],
   });
   const { first, second } = pair;
