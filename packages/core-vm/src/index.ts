@@ -1,5 +1,5 @@
 export type { RunningVm } from "./agent/live-changes.ts";
-export { refusalsToUnprotect } from "./agent/protection.ts";
+export { refusalsToUnprotect, vmsRelyingOnWatchdog } from "./agent/protection.ts";
 export type {
   GateOpening,
   InheritedMigration,

@@ -58,12 +58,25 @@ describe("vm hold", () => {
 
 describe("vm release", () => {
   const release = (change: Partial<VmRecord>, facts: Partial<ReleaseFacts>) => () =>
-    refuseToHandBack(record(change), { uuid: "its-uuid", peers: PEERS, hasSavedState: false, ...facts });
+    refuseToHandBack(record(change), {
+      uuid: "its-uuid",
+      peers: PEERS,
+      hasSavedState: false,
+      watchdogVms: [],
+      ...facts,
+    });
   const leftovers = [{ vm: "a" }];
 
   it.each([{}, STOPPED])("takes a VM that runs or is stopped: %j", (change) => {
     expect(release(change, {})).not.toThrow();
   });
+
+  it.each<Partial<VmRecord>>([STOPPED, { unprotected: { revision: 1, stage: "open" } }])(
+    "takes a VM that is stopped or unprotected beside one that relies on the watchdog: %j",
+    (change) => {
+      expect(release(change, { watchdogVms: ["b"] })).not.toThrow();
+    },
+  );
 
   it.each<[Partial<VmRecord>, Partial<ReleaseFacts>, string, string]>([
     [{ ...STOPPED, hold: HOLD }, {}, "MACHINE_BUSY", "vm hold --end a"],
@@ -72,6 +85,8 @@ describe("vm release", () => {
     [{}, { peers: OLDER_PEERS }, "UNSAFE", "quorate upgrade"],
     [{}, { peers: { nodes: [2], reports: { 2: { features: FEATURES, leftovers } } } }, "UNSAFE", "its-uuid"],
     [STOPPED, { hasSavedState: true }, "MACHINE_BUSY", "virsh start a"],
+    [{}, { watchdogVms: ["a"] }, "MACHINE_BUSY", "quorate vm stop --wait a"],
+    [{}, { watchdogVms: ["b", "old db"] }, "MACHINE_BUSY", "quorate vm stop --wait b 'old db'"],
   ])("is refused for %j and %j", (change, facts, code, hint) => {
     expect(release(change, facts)).toThrow(refusal(code, hint));
   });

@@ -13,18 +13,23 @@ import { waitsUntil, wakeAt } from "@quorate/core-step";
 /** The time limit of the stage `asked`, in which the VM still needs its lease but would not be restarted elsewhere. */
 const UNPROTECT_LIMIT_US = 10_000_000;
 
+/** While there is one, the loss of the quorum resets this host, and so no VM on it can be made unprotected. */
+export function vmsRelyingOnWatchdog(state: VmHostState): VmId[] {
+  return Object.values(state.vms)
+    .filter(({ record }) => record?.released === null && reliesOnWatchdog(record))
+    .map(({ vm }) => vm);
+}
+
 /** Returns, for each of these VMs that cannot be made unprotected now, the reason why. */
 export function refusalsToUnprotect(
   state: VmHostState,
   vms: readonly VmId[],
   nowUs: number,
 ): Map<VmId, string> {
-  const watched = Object.values(state.vms).find(
-    ({ record }) => record?.released === null && reliesOnWatchdog(record),
-  );
+  const [watched] = vmsRelyingOnWatchdog(state);
   const refusals = new Map<VmId, string>();
   for (const vm of vms) {
-    const why = whyNot(state, vm, watched?.vm, nowUs);
+    const why = whyNot(state, vm, watched, nowUs);
     if (why !== null) refusals.set(vm, why);
   }
   return refusals;

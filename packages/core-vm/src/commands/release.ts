@@ -1,5 +1,5 @@
 /** What `vm release` refuses and commits (ADR 81). */
-import { QuorateError, quotedForShell, undefineCommand, type VmRecord } from "@quorate/contracts";
+import { QuorateError, quotedForShell, undefineCommand, type VmId, type VmRecord } from "@quorate/contracts";
 import { runsUnprotected, type VmFacts } from "../agent/facts.ts";
 import { runsHandedBack } from "../placement.ts";
 import { refuseHeld } from "./hold.ts";
@@ -9,6 +9,8 @@ export interface ReleaseFacts {
   readonly uuid: string;
   readonly peers: Peers;
   readonly hasSavedState: boolean;
+  /** The VMs on the same host that rely on its watchdog. */
+  readonly watchdogVms: readonly VmId[];
 }
 
 interface Image {
@@ -21,7 +23,8 @@ interface Image {
 }
 
 /** Throws QuorateError unless the VM may be handed back to libvirt. */
-export function refuseToHandBack(record: VmRecord, { uuid, peers, hasSavedState }: ReleaseFacts): void {
+export function refuseToHandBack(record: VmRecord, facts: ReleaseFacts): void {
+  const { uuid, peers, hasSavedState, watchdogVms } = facts;
   const { vm } = record;
   refuseHeld(record);
   if (!isStopped(record) && (record.wanted !== "running" || record.released !== null)) throw unsettledVm(vm);
@@ -38,6 +41,13 @@ export function refuseToHandBack(record: VmRecord, { uuid, peers, hasSavedState 
       "MACHINE_BUSY",
       `libvirt has saved the memory of ${vm}, which it could not restore without Quorate.`,
       `Run on its host first: virsh start ${quotedForShell(vm)}`,
+    );
+  // Unprotecting the VM would fail for this reason too, but only after the command has released other VMs.
+  if (!isStopped(record) && record.unprotected === undefined && watchdogVms.length > 0)
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      `${vm} cannot be released while it runs: without a quorum, the watchdog resets its host to fence ${watchdogVms.join(", ")}.`,
+      `Run first: quorate vm stop --wait ${watchdogVms.map(quotedForShell).join(" ")}`,
     );
 }
 

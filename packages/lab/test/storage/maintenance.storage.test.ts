@@ -1,4 +1,4 @@
-/** A rolling reboot and a shutdown of two hosts with a witness, under a VM with replicated disks and one that needs a watchdog. */
+/** A rolling reboot, a shutdown and `vm release` on two hosts with a witness, under a VM with replicated disks and one that needs a watchdog. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { startCluster, untilWhole } from "../../src/emulated/cluster.ts";
 import { type EmulatedHost, LIMIT_MS } from "../../src/emulated/emulated-host.ts";
@@ -94,5 +94,17 @@ describe.runIf(process.arch === "x64")("a VM with replicated disks, beside one u
     await untilWhole(bed);
     for (const each of [vm, ungated]) expect(await each.check()).toEqual({ lost: [], late: [] });
     await vm.compareCopies(first);
+  });
+
+  it("is refused a release before the plan is shown, and is released after the printed remedy", async () => {
+    const home = hostOf([vm, ungated]);
+    const release = "quorate vm release --all --yes";
+    const { stdout, stderr } = await home.try(release);
+    const remedy = `quorate vm stop --wait ${ungated.name}`;
+    expect([stdout, stderr]).toEqual(["", expect.stringContaining(remedy)]);
+    const { run } = await vm.untilWrites(home, Date.now());
+    await home.run(`${remedy} && ${release}`);
+    expect(await vm.untilWrites(home, Date.now())).toMatchObject({ run });
+    expect(await watchdogOf(home)).toBe("inactive\n");
   });
 });

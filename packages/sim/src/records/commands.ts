@@ -16,6 +16,7 @@ import {
   shadowedRecords,
   type StoredRecord,
   type VmsLoop,
+  vmsRelyingOnWatchdog,
   waitingSuccessors,
   withDesired,
 } from "@quorate/core-vm";
@@ -178,7 +179,12 @@ function settingsFor(
       return endsHold(record, null) ? { hold: undefined } : null;
     case "release":
       if (node !== host.id) return null;
-      refuseToHandBack(record, { uuid: uuidOfName(vm), peers, hasSavedState: host.disk.savedStates.has(vm) });
+      refuseToHandBack(record, {
+        uuid: uuidOfName(vm),
+        peers,
+        hasSavedState: host.disk.savedStates.has(vm),
+        watchdogVms: vmsRelyingOnWatchdog(loop.host),
+      });
       return {
         wanted: "undefined",
         handedBack: { process: processToHandBack(record, process, loop.host.vms[vm]) },

@@ -9,6 +9,7 @@ import {
   undoneRelease,
   unsettledVm,
   type VmsLoop,
+  vmsRelyingOnWatchdog,
 } from "@quorate/core-vm";
 import type { Hypervisor, VmDefinition } from "@quorate/host";
 import { hasSavedState, processStampOf } from "@quorate/host/resources";
@@ -70,7 +71,12 @@ function ownRecord(deps: Deps, vm: string): VmRecord {
 
 async function refuseToRelease(deps: Deps, record: VmRecord, parsed: VmDefinition): Promise<void> {
   const peers = { nodes: deps.otherNodes(), reports: deps.vmLoop.cluster.reports };
-  refuseToHandBack(record, { uuid: parsed.uuid, peers, hasSavedState: await hasSavedState(record.vm) });
+  refuseToHandBack(record, {
+    uuid: parsed.uuid,
+    peers,
+    hasSavedState: await hasSavedState(record.vm),
+    watchdogVms: vmsRelyingOnWatchdog(deps.vmLoop.host),
+  });
   const [clash] = matchDomains(await deps.hypervisor.domains(), [parsed]).refusals;
   if (clash !== undefined)
     throw new QuorateError("MACHINE_EXISTS", `Its host lacks ${clash.what}.`, clash.remedy);
