@@ -44,6 +44,7 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
   let cluster: readonly DebianHost[];
   let guests: GuestWatch;
   let answers: GuestObservation;
+  let upOutput: string;
 
   beforeAll(async () => {
     hosts = await startHosts({ guests: 1 });
@@ -52,7 +53,7 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
     await copyGuestImage(cluster);
     await Promise.all(cluster.map((host) => host.run(BRIDGED_NETWORK)));
     await hosts.follow("install", [hosts.host(2)]);
-    await hosts.host(2).run(UP, { timeoutMs: 2 * LIMIT_MS });
+    upOutput = await hosts.host(2).run(`${UP} 2>&1`, { timeoutMs: 2 * LIMIT_MS });
     // Fifty requests a second, each a synchronous write, keep the guest busy. No gap is measured, so a slow answer counts too.
     guests = await GuestWatch.start(hosts.network, { intervalMs: 20, timeoutMs: 2000 });
     answers = guests.observe();
@@ -97,6 +98,12 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
     const node = await poll(running, LIMIT_MS, 500);
     return hosts.host(cluster[(node ?? 0) - 1]?.id ?? 0);
   }
+
+  it("has a cluster whose self-test mentions replicated disks once, and whose set-up does not", async () => {
+    expect(upOutput).not.toContain("replicated disks");
+    const selfTest = await hosts.host(2).run("quorate self-test");
+    expect(selfTest.match(/replicated disks/g)).toHaveLength(1);
+  });
 
   it("is adopted while it runs, and can fail over", async () => {
     await hosts.host(4).run(VIRT_INSTALL);
