@@ -40,5 +40,6 @@ export async function confirm(
   if (json !== true && plan !== "") output.write(plan);
   if (yes === true) return;
   const answer = await terminalPrompt(output)(`${json === true ? plan : ""}Continue? [y/N] `);
-  if (!/^y(es)?$/i.test(answer.trim())) throw new QuorateError("USAGE", declined, "Answer y, or add --yes.");
+  if (!/^y(es)?$/i.test(answer.trim()))
+    throw new QuorateError("USAGE", declined, "If you do want this, repeat the command and answer y.");
 }

@@ -1,8 +1,7 @@
 /**
  * What all commands that work on several hosts share: connections, progress output, confirmation and Ctrl-C handling.
  */
-import { QuorateError } from "@quorate/contracts";
-import { terminalPrompt } from "./prompt.ts";
+import { confirm } from "./prompt.ts";
 import type { Output } from "./output.ts";
 import { Connections } from "@quorate/provision";
 
@@ -53,7 +52,7 @@ export async function withSession<Result>(
       progress: (text) => print(`${spent().toFixed(1).padStart(6)} s  ${text}\n`),
       seconds: () => Math.round(spent() * 10) / 10,
       async confirm(isNeeded) {
-        if (isNeeded && options.yes !== true) await ask(output);
+        if (isNeeded) await confirm(output, options, "", "Nothing was done.");
         beganAt = Date.now();
       },
     });
@@ -61,10 +60,4 @@ export async function withSession<Result>(
     process.off("SIGINT", interrupted);
     await connections.close();
   }
-}
-
-async function ask(output: Output): Promise<void> {
-  const answer = await terminalPrompt(output)("Continue? [y/N] ");
-  if (!/^y(es)?$/i.test(answer.trim()))
-    throw new QuorateError("USAGE", "Nothing was done.", "Answer y, or add --yes.");
 }

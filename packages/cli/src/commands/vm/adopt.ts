@@ -3,8 +3,8 @@ import { EXIT_CODES, type NodeId, UNGATED_PROCESS_NOTE, printable, QuorateError 
 import { poll } from "@quorate/contracts/jobs";
 import { type Bus, issuer } from "@quorate/runtime";
 import type { NamingOutput } from "../../naming-output.ts";
-import type { Output, CommandResult } from "../../output.ts";
-import { terminalPrompt } from "../../prompt.ts";
+import type { CommandResult } from "../../output.ts";
+import { confirm } from "../../prompt.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
 import { failedEntry, type LeftVm, summaryOf } from "./adopt-outcome.ts";
 import { notesText } from "./definition-notes.ts";
@@ -59,7 +59,7 @@ export async function adoptVms(
       const planned = open.map((step) => ({ vm: step.vm, to: step.kind === "move" ? step.to : nodeId }));
       return { json: { node: nodeId, planned, left, ...unchanged }, text: "Nothing was done (--dry-run).\n" };
     }
-    if (open.length > 0 && options.yes !== true) await confirm(output);
+    if (open.length > 0) await confirm(output, options, "", "Nothing was done.");
     const adopted: { vm: string; node: NodeId; tookMs: number }[] = [];
     for (const step of open) {
       const began = performance.now();
@@ -90,12 +90,6 @@ export async function adoptVms(
       exit: left.length === 0 ? EXIT_CODES.ok : EXIT_CODES.error,
     };
   });
-}
-
-async function confirm(output: Output): Promise<void> {
-  const answer = await terminalPrompt(output)("Continue? [y/N] ");
-  if (!/^y(es)?$/i.test(answer.trim()))
-    throw new QuorateError("USAGE", "Nothing was done.", "Answer y, or add --yes.");
 }
 
 function skippedEntry({ vm, why, hint, domain }: Step & { kind: "stay" }): LeftVm {
