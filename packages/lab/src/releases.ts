@@ -66,7 +66,7 @@ export async function installOnDebian(hosts: readonly ShellHost[], release: Rele
 }
 
 /** The features that this checkout has and 7fccb395 lacks. */
-const LATER_FEATURES = ["limited-tokens", "lease-grace", "paused-migration"];
+const LATER_FEATURES = ["limited-tokens", "lease-grace", "paused-migration", "safe-defaults"];
 
 /** Makes ~/released.deb from ~/quorate.deb, with the programs, version and features of 7fccb395. */
 export async function makeReleasedPackage(host: ShellHost): Promise<void> {

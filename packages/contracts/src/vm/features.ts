@@ -33,6 +33,8 @@ export const VM_FEATURES = [
   "lease-grace",
   /** The host live-migrates a paused VM, and keeps one paused that arrives. */
   "paused-migration",
+  /** All behaviour since 1.1.0 that needs every host. */
+  "safe-defaults",
 ] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];
 
