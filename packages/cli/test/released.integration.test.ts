@@ -56,6 +56,17 @@ const RELEASES = [
       [2, "vm3"],
     ],
   },
+  {
+    release: "a7e66e5a",
+    commands: 99,
+    newest: { term: 4, version: 6 },
+    versions: { 2: 9, 4: 8, 8: 9 },
+    decided: [
+      [2, "vm1"],
+      [8, "vm2"],
+      [2, "vm3"],
+    ],
+  },
 ] as const;
 
 const fileOf = (release: string, path: string) =>

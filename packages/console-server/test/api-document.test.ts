@@ -17,7 +17,7 @@ describe("the console's OpenAPI document", () => {
     }
   });
 
-  it.each(["7f31c106", "5d979295", "7fccb395"])(
+  it.each(["7f31c106", "5d979295", "7fccb395", "a7e66e5a"])(
     "has every route and field of release %s",
     async (release) => {
       const file = `../../contracts/test/released/${release}/surface/openapi.json`;

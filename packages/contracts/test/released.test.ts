@@ -13,7 +13,7 @@ const eventSchema = (release: string, name: string) =>
   );
 const SENTENCES = new Set(["description", "title", "summary"]);
 
-it.each(["998cd12", "7f31c106", "5d979295", "7fccb395"])(
+it.each(["998cd12", "7f31c106", "5d979295", "7fccb395", "a7e66e5a"])(
   "every exit code of %s is there, and every error has its own",
   (release) => {
     const errors = Object.fromEntries(Object.entries(ERROR_TABLE).map(([code, { exit }]) => [code, exit]));
@@ -29,7 +29,7 @@ it("every event can be read by the schema of 998cd12", () => {
   expect(breakingChanges(released, schema("events.json"), SENTENCES)).toEqual([]);
 });
 
-describe.each(["7f31c106", "5d979295", "7fccb395"])("release %s", (release) => {
+describe.each(["7f31c106", "5d979295", "7fccb395", "a7e66e5a"])("release %s", (release) => {
   it.each(["events.json", "asyncapi.json"])("can read every event by its %s", (name) => {
     expect(breakingChanges(eventSchema(release, name), schema(name), SENTENCES)).toEqual([]);
   });

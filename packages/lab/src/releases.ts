@@ -8,7 +8,7 @@ import { ROOT } from "./paths.ts";
 import type { LabPlan } from "./plan.ts";
 import type { ShellHost } from "./test-bed.ts";
 
-export const RELEASES = ["998cd12", "7f31c106", "5d979295", "7fccb395"] as const;
+export const RELEASES = ["998cd12", "7f31c106", "5d979295", "7fccb395", "a7e66e5a"] as const;
 export type Release = (typeof RELEASES)[number];
 
 export function releaseFile(release: Release, path: string): string {
@@ -65,16 +65,22 @@ export async function installOnDebian(hosts: readonly ShellHost[], release: Rele
   for (const host of hosts) await host.run("tar -x -C /usr/lib/quorate", { input });
 }
 
-/** The features that this checkout has and 7fccb395 lacks. */
-const LATER_FEATURES = ["limited-tokens", "lease-grace", "paused-migration", "safe-defaults"];
+/** The features that this checkout has and a release lacks. */
+const LATER_FEATURES = {
+  "7fccb395": ["limited-tokens", "lease-grace", "paused-migration", "safe-defaults"],
+  a7e66e5a: ["safe-defaults"],
+};
 
-/** Makes ~/released.deb from ~/quorate.deb, with the programs, version and features of 7fccb395. */
-export async function makeReleasedPackage(host: ShellHost): Promise<void> {
+/** Makes ~/released.deb from ~/quorate.deb, with the programs, version and features of the release. */
+export async function makeReleasedPackage(
+  host: ShellHost,
+  release: keyof typeof LATER_FEATURES,
+): Promise<void> {
   const script = `dpkg-deb --raw-extract ~/quorate.deb /tmp/released; cd /tmp/released
 tar -x -C usr/lib/quorate; rm -f DEBIAN/md5sums
-sed -i -E "s/^Version: .*/Version: $(cat usr/lib/quorate/VERSION)/; /^Features:/s/ (${LATER_FEATURES.join("|")})//g" DEBIAN/control
+sed -i -E "s/^Version: .*/Version: $(cat usr/lib/quorate/VERSION)/; /^Features:/s/ (${LATER_FEATURES[release].join("|")})//g" DEBIAN/control
 dpkg-deb --build -Zgzip -z1 . ~/released.deb; cd; rm -r /tmp/released`;
-  await host.run(script, { input: programsOf("7fccb395") });
+  await host.run(script, { input: programsOf(release) });
 }
 
 function programsOf(release: Release): Buffer {

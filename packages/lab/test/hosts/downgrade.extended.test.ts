@@ -14,7 +14,7 @@ describe.runIf(process.arch === "x64")("VMs on hosts that ran 7fccb395", { timeo
 
   beforeAll(async () => {
     bed = await MaintenanceBed.start(3, {}, async (host) => {
-      await makeReleasedPackage(host);
+      await makeReleasedPackage(host, "7fccb395");
       await host.run(INSTALL_RELEASED);
     });
   });

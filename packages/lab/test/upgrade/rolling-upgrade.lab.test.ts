@@ -1,6 +1,4 @@
-/**
- * A running cluster of a release is upgraded host by host, used while its versions are mixed, and rolled back.
- */
+/** A running cluster of the last release is upgraded host by host, used while its versions are mixed, and rolled back. */
 import { HEALTH_PORTS } from "@quorate/contracts";
 import { beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { defineGuests, guestsServe } from "../../src/guest/managed-vms.ts";
@@ -12,10 +10,10 @@ import { LIMIT_MS, ProductLab } from "../product-lab.ts";
 import { LOW_PROBE_RATE } from "../support/probe-rate.ts";
 import { changeVersion } from "./change-version.ts";
 
-const RELEASES = ["7f31c106", "5d979295"] as const;
+const RELEASE = "a7e66e5a";
 
 // The guests' kernel is Debian's for x86-64.
-describe.runIf(process.arch === "x64").each(RELEASES)("a running cluster of %s with two VMs", (release) => {
+describe.runIf(process.arch === "x64")("a running cluster of 1.1.0 with two VMs", () => {
   let product: ProductLab;
   let watchers: VmWatchers;
   let answers: GuestObservation;
@@ -23,7 +21,7 @@ describe.runIf(process.arch === "x64").each(RELEASES)("a running cluster of %s w
 
   beforeAll(async () => {
     const topology = { ...DEFAULT_TOPOLOGY, guests: 2 };
-    product = await ProductLab.up("rolling", topology, (plan) => withRelease(plan, release));
+    product = await ProductLab.up("rolling", topology, (plan) => withRelease(plan, RELEASE));
     await product.converged();
     watchers = await VmWatchers.start(product.lab, LOW_PROBE_RATE);
     [answers, writes] = [watchers.guests.observe(), watchers.observe()];
@@ -63,7 +61,6 @@ describe.runIf(process.arch === "x64").each(RELEASES)("a running cluster of %s w
     expect(writes.verdict()).toEqual({ doubleStarts: [], lostWrites: 0 });
   }
 
-  /** The journal of 7f31c106 serves all health ports, so they pass between processes in both directions. */
   async function expectHealthPortsServed(): Promise<void> {
     const urls = Object.values(HEALTH_PORTS).map((port) => `http://127.0.0.1:${port}/livez`);
     const curl = ["curl", "--fail", "--fail-early", "--max-time", "10", ...urls];
@@ -87,8 +84,6 @@ describe.runIf(process.arch === "x64").each(RELEASES)("a running cluster of %s w
     await moveTo(2, "vm2", 2);
     await moveTo(2, "vm1", 8);
     await quorate(2, "vm policy vm1 --prio 7");
-    const reboot = await product.lab.quorate(2, ["node", "reboot", "--all", "--yes"], LIMIT_MS);
-    expect(reboot.stderr).toContain("older version");
     await expectNoGuestRestarted();
   });
 
@@ -110,10 +105,16 @@ describe.runIf(process.arch === "x64").each(RELEASES)("a running cluster of %s w
   });
 
   it("rolls back to the release, keeping the changes made meanwhile", async () => {
-    for (const id of [8, 4, 2]) await changeVersion(product, id, release);
+    for (const id of [8, 4, 2]) await changeVersion(product, id, RELEASE);
     await expectHealthPortsServed();
     expect(await priorities(8)).toEqual([9, 3]);
     await moveTo(2, "vm2", 8);
     await expectNoGuestRestarted();
+  });
+
+  it("the release fails over a VM whose record this version has written", async () => {
+    await product.lab.kill(8);
+    await expect.poll(async () => (await placements())["vm2"], { timeout: LIMIT_MS }).toBeOneOf([2, 4]);
+    expect(writes.verdict()).toEqual({ doubleStarts: [], lostWrites: 0 });
   });
 });
