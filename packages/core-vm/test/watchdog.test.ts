@@ -1,4 +1,4 @@
-import type { NodeId, VmOrder, VmRecord } from "@quorate/contracts";
+import type { InstanceReport, NodeId, VmOrder, VmRecord } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { createRelocatorState, createVmHostState, departureOf } from "../src/index.ts";
@@ -49,6 +49,7 @@ describe("the watchdog of a host", () => {
     expect(at("arm-watchdog")).toBeLessThan(at("save-records"));
     expect(at("save-records")).toBeLessThan(at("start-copy"));
     expect(saved(bench)).toMatchObject(GUARANTEE);
+    expect(bench.reports.at(-1)?.copies).toMatchObject([{ vm: "a", watchdogOnTime: true }]);
   });
 
   it.each([
@@ -312,9 +313,15 @@ describe("a VM whose host has lost its watchdog", () => {
   });
 });
 
-/** Returns a cluster in which node 2 has died with the VM and is fenced. */
-function afterOwnerDied(change: Partial<VmRecord>): MasterBench {
+const ON_TIME = instance({ watchdogOnTime: true });
+
+/** Returns a cluster in which node 2 has died with the VM and is fenced. `last` is what it last reported. */
+function afterOwnerDied(change: Partial<VmRecord>, last: InstanceReport | null = ON_TIME): MasterBench {
   const master = new MasterBench();
+  if (last !== null) {
+    master.hosts.set(2, { copies: [last], records: [record({ ...GUARANTEE, ...change })], change: {} });
+    master.answer(2);
+  }
   master.replica([{ node: 2, record: record({ ...GUARANTEE, ...change }) }]);
   master.members = [1, 3];
   master.fences = [{ node: 2, verdict: "yes", atUs: master.nowUs }];
@@ -342,9 +349,22 @@ describe("a VM on a silent host with a watchdog", () => {
     expect(given.waitUs).toBeLessThanOrEqual(Math.ceil(SETTLE_US * 1.02));
   });
 
+  it.each([
+    ["may reset it only at its second expiry", instance()],
+    ["was on time under another placement", { ...ON_TIME, placement: { term: 0, number: 1 } }],
+    ["was never reported to this master", null],
+  ])("waits for twice each timeout if the watchdog %s", (_, last) => {
+    const master = afterOwnerDied({}, last);
+    const lateUs = Math.ceil((TOKEN_US + 6 * (WATCHDOG_US + 1_000_000)) * 1.02);
+    master.advance([1, 3], lateUs - 200_000);
+    expect(elsewhere(master)).toEqual([]);
+    master.advance([1, 3], 400_000);
+    expect(elsewhere(master)).toHaveLength(1);
+  });
+
   it("waits for an operator if that host still reports it after the reset was due", () => {
     const master = afterOwnerDied({});
-    const reported = { copies: [instance()], records: [record(GUARANTEE)], change: {} };
+    const reported = { copies: [ON_TIME], records: [record(GUARANTEE)], change: {} };
     master.hosts.set(2, reported);
     master.advance([1, 2, 3], RESET_US + 2_000_000);
     expect(elsewhere(master)).toEqual([]);
@@ -356,7 +376,7 @@ describe("a VM on a silent host with a watchdog", () => {
 
   it("starts elsewhere only when that host has not reported it for a token", () => {
     const master = afterOwnerDied({});
-    master.hosts.set(2, { copies: [instance()], records: [record(GUARANTEE)], change: {} });
+    master.hosts.set(2, { copies: [ON_TIME], records: [record(GUARANTEE)], change: {} });
     master.advance([1, 2, 3], RESET_US - 200_000);
     master.advance([1, 3], 600_000);
     expect(elsewhere(master)).toEqual([]);

@@ -60,6 +60,8 @@ export const InstanceReportSchema = z.object({
   outInTerm: TermSchema.optional(),
   /** The watchdog that the record guarantees has failed, so no host may rely on a reset. */
   unguarded: z.boolean().optional(),
+  /** The watchdog that the record guarantees resets the host at its timeout. Otherwise it may take twice as long. */
+  watchdogOnTime: z.boolean().optional(),
   /**
    * How many times in a row the instance was found paused although nobody had paused it. It is resumed with growing
    * delays.

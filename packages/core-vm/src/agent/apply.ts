@@ -58,7 +58,11 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
       context.state.watchdogChecked = true;
       forgetWatchdogFailures(context);
       // The start of the operation is a safe lower bound for when the watchdog was fed.
-      context.state.watchdog = { timeoutUs: outcome.timeoutUs, fedAtUs: operation.startedAtUs };
+      context.state.watchdog = {
+        timeoutUs: outcome.timeoutUs,
+        isOnTime: outcome.isOnTime,
+        fedAtUs: operation.startedAtUs,
+      };
       if (operation.step.kind === "arm-watchdog") context.state.coversWatchdog = true;
       return;
     default:

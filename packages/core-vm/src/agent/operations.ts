@@ -143,7 +143,8 @@ export type VmOutcome =
   | { kind: "backup-seen"; sign: string | null }
   /** `failure` is why the guest does not let its clock be set. */
   | { kind: "clock-set"; failure: string | null }
-  | { kind: "armed"; timeoutUs: number };
+  /** Without `isOnTime`, the reset may take twice the timeout. */
+  | { kind: "armed"; timeoutUs: number; isOnTime: boolean };
 
 export type InstanceEnd =
   | "shut-down"

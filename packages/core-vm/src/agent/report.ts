@@ -108,6 +108,7 @@ function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | 
   if (wasOut && facts.outInTerm !== null) report.outInTerm = facts.outInTerm;
   if (facts.runsOnUnder !== null) report.runsOn = true;
   if (isUnguarded(context, facts)) report.unguarded = true;
+  if (saved?.watchdogUs !== undefined && state.watchdog?.isOnTime === true) report.watchdogOnTime = true;
   if (instance.held === true) report.held = true;
   if (instance.pausedBy !== undefined) report.pausedBy = instance.pausedBy;
   if (instance.condition !== undefined) report.condition = instance.condition;

@@ -162,7 +162,7 @@ export interface VmHostState extends StepLedger<VmStep> {
   /** Whether this incarnation has checked for a watchdog that an earlier one left armed. */
   watchdogChecked: boolean;
   /** The armed watchdog that this incarnation holds. */
-  watchdog: { timeoutUs: number; fedAtUs: number } | null;
+  watchdog: { timeoutUs: number; isOnTime: boolean; fedAtUs: number } | null;
   /** No record has been lost since the watchdog was armed. This is stored with the records, and so is lost with them. */
   coversWatchdog: boolean;
   /** The watchdog is armed and not being fed. The flag ensures that this is recorded only once. */

@@ -137,7 +137,8 @@ const WATCHDOG_GRAIN_US = 1_000_000;
  *
  * The last feed was decided under the lease, at most a token after the fence, whichever report caused the fence. It may
  * be carried out just before the watchdog expires. The exit of the process that holds the device feeds it once more,
- * and may be just as late. With the final expiry, that makes three timeouts.
+ * and may be just as late. With the final expiry, that makes three timeouts. Some watchdogs reset only at their
+ * second expiry, so each timeout counts twice unless the host has reported for this placement that its own does not.
  *
  * The result is at least a token after the host last reported the VM. It is null if the host still reported the VM
  * after it should have been reset.
@@ -152,7 +153,10 @@ export function resetAtUs(context: RelocatorContext, node: NodeId, vm: VmId): nu
   const instance = context.known.at.get(node)?.instances.get(vm);
   if (instance?.unguarded === true) return null;
   const { tokenUs } = state.config;
-  const longestUs = tokenUs + 3 * (newest.record.watchdogUs + WATCHDOG_GRAIN_US);
+  const isOnTime =
+    instance?.watchdogOnTime === true && samePlacement(instance.placement, newest.record.placement);
+  const expiries = isOnTime ? 1 : 2;
+  const longestUs = tokenUs + 3 * (newest.record.watchdogUs + WATCHDOG_GRAIN_US) * expiries;
   const resetUs = fence.atUs + Math.ceil(longestUs * (1 + 2 * CLOCK_RATE_ERROR));
   const reportedUs = instance === undefined ? 0 : (state.reportedAtUs[node] ?? 0);
   return reportedUs > resetUs ? null : Math.max(resetUs, reportedUs + tokenUs);

@@ -154,7 +154,9 @@ export class HostBench {
           failures: [],
         };
       case "adopt-watchdog":
-        return this.armedUs === null ? { kind: "done" } : { kind: "armed", timeoutUs: this.armedUs };
+        return this.armedUs === null
+          ? { kind: "done" }
+          : { kind: "armed", timeoutUs: this.armedUs, isOnTime: true };
       case "probe-guest":
         return { kind: "probed", failure: null, ...this.probes[step.vm] };
       case "check-backup":
@@ -162,7 +164,7 @@ export class HostBench {
       case "set-clock":
         return { kind: "clock-set", failure: this.clockFailure };
       case "arm-watchdog":
-        return { kind: "armed", timeoutUs: step.timeoutUs };
+        return { kind: "armed", timeoutUs: step.timeoutUs, isOnTime: true };
       case "start-copy":
       case "resume-copy":
         this.copies = [...this.#others(step.vm), { vm: step.vm, state: "running" }];

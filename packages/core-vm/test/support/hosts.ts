@@ -32,6 +32,7 @@ export function newHost(
     migrating: new Map(),
     watchdog: null,
     isWatchdogDead: false,
+    expiries: node === 2 ? 2 : 1,
     grainUs: world.random() * 1_000_000,
   };
 }

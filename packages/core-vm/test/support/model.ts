@@ -49,6 +49,8 @@ export interface Host {
   isWatchdogDead: boolean;
   /** How much later than its timeout the watchdog fires. */
   grainUs: number;
+  /** The watchdog resets the host at this expiry. */
+  expiries: 1 | 2;
 }
 
 export const NODES: NodeId[] = [1, 2, 3];
@@ -177,7 +179,7 @@ export function execute(
       if (host.isWatchdogDead) return failed("WATCHDOG_UNUSABLE");
       running.heldBy = host.incarnation;
       feed(host, nowUs);
-      return { kind: "armed", timeoutUs: running.timeoutUs };
+      return { kind: "armed", timeoutUs: running.timeoutUs, isOnTime: host.expiries === 1 };
     }
     case "arm-watchdog": {
       if (host.isWatchdogDead) return failed("WATCHDOG_MISSING");
@@ -186,7 +188,9 @@ export function execute(
       const timeoutUs = running?.timeoutUs ?? step.timeoutUs;
       if (timeoutUs > step.timeoutUs) return failed("WATCHDOG_MISSING");
       host.watchdog = { timeoutUs, untilUs: running?.untilUs ?? nowUs, heldBy: host.incarnation };
-      return feed(host, nowUs) ? { kind: "armed", timeoutUs } : failed("WATCHDOG_MISSING");
+      return feed(host, nowUs)
+        ? { kind: "armed", timeoutUs, isOnTime: host.expiries === 1 }
+        : failed("WATCHDOG_MISSING");
     }
     case "feed-watchdog":
       if (host.isWatchdogDead) return failed("WATCHDOG_UNUSABLE");
@@ -211,8 +215,8 @@ export function delayOf(
   return 500 + random() * (random() < 0.1 ? 300_000 : 20_000);
 }
 
-export function feed({ watchdog, grainUs }: Host, nowUs: number): boolean {
-  if (watchdog !== null) watchdog.untilUs = nowUs + watchdog.timeoutUs + grainUs;
+export function feed({ watchdog, grainUs, expiries }: Host, nowUs: number): boolean {
+  if (watchdog !== null) watchdog.untilUs = nowUs + (watchdog.timeoutUs + grainUs) * expiries;
   return watchdog !== null;
 }
 

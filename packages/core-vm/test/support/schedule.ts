@@ -91,7 +91,7 @@ const RESET_US = 1_000_000 + 3 * (WATCHDOG_US + 1_000_000);
 /**
  * Runs an ungated VM on hosts with watchdogs, without any operator. In each round the VM's host is cut off, for shorter
  * or longer than its watchdog needs, while its processes crash and stall at random. Sometimes it loses its watchdog
- * shortly before. In every third world one host has no watchdog.
+ * shortly before. In every third world one host has no watchdog. That of node 2 takes twice its timeout.
  */
 export function runWatchdogSchedule(seed: number): VmWorld {
   const world = new VmWorld(seed, (node) => (node === 3 && seed % 3 === 0 ? null : WATCHDOG_US));
@@ -117,7 +117,7 @@ export function runWatchdogSchedule(seed: number): VmWorld {
     world.cut([at]);
     if (kind > 0.7) crashLate(world, at);
     else crashAtRandom(world, at, random);
-    world.run(random() < 0.6 ? RESET_US + 2_000_000 : random() * 3_000_000);
+    world.run(random() < 0.6 ? RESET_US * world.host(at).expiries + 2_000_000 : random() * 3_000_000);
     if (world.hosts.some(({ node, copies }) => node !== at && copies.has(UNGATED)))
       world.counts.takeOvers += 1;
     world.lateFeeder = null;

@@ -40,6 +40,7 @@ export function createFakeWatchdog(device: FakeWatchdogDevice): Watchdog {
       watchdog.feed();
       return device.timeoutMs;
     },
+    isOnTime: () => true,
     feed() {
       if (device.isMissing && holds()) {
         device.holder = null;

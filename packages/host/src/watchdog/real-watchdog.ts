@@ -1,4 +1,13 @@
-import { closeSync, constants, openSync, readFileSync, readlinkSync, statSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  constants,
+  existsSync,
+  openSync,
+  readFileSync,
+  readlinkSync,
+  statSync,
+  writeSync,
+} from "node:fs";
 import { basename, join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
@@ -10,18 +19,21 @@ export interface RealWatchdogOptions {
   readonly device: string;
   /** Whether the kernel's software watchdog is acceptable. */
   readonly softdog: boolean;
+  /** Where sysfs is mounted. Tests name a directory of their own. */
+  readonly sysfs?: string;
 }
 
 /** The legacy device number of `/dev/watchdog`, which is an alias for the first watchdog. */
 const FIRST_MAJOR = 10;
 const FIRST_MINOR = 130;
-const SYSFS = "/sys/class/watchdog";
 /**
  * With this flag in wdctl's output, the watchdog stops only if "V" is written before the close, not when its process
  * exits.
  */
 const MAGIC_CLOSE = /^MAGICCLOSE /m;
 const SOFTDOG = "Software Watchdog";
+/** Intel's chipsets reset the host at the second expiry of this timer, unless the firmware handles the first. */
+const INTEL_TCO = "iTCO_wdt";
 
 /**
  * Drives a Linux watchdog. See the kernel's Documentation/watchdog/watchdog-api.rst and
@@ -35,6 +47,8 @@ interface Facts {
   readonly identity: string;
   readonly isActive: boolean;
   readonly timeoutMs: number;
+  /** This long before the timeout the driver raises an interrupt, at which HPE's driver panics. Zero if it raises none. */
+  readonly pretimeoutMs: number;
   readonly noWayOut: boolean;
 }
 
@@ -76,7 +90,10 @@ class RealWatchdog implements Watchdog {
       const { isActive, timeoutMs: setMs } = this.#assertSuitable(this.#read());
       // Changing a running watchdog's timeout stops it for a moment, and this process could freeze in just that moment.
       if (isActive && setMs > timeoutMs) throw tooLong(device, setMs, timeoutMs);
-      if (!isActive) await this.#set(timeoutMs);
+      if (!isActive) {
+        await this.#clearPretimeout();
+        await this.#set(timeoutMs);
+      }
       this.#file = this.#open();
     }
     this.feed();
@@ -88,6 +105,10 @@ class RealWatchdog implements Watchdog {
     if (setMs <= timeoutMs) return setMs;
     this.disarm();
     throw tooLong(device, setMs, timeoutMs);
+  }
+
+  isOnTime(): boolean {
+    return this.#read().identity !== INTEL_TCO;
   }
 
   feed(): void {
@@ -139,6 +160,22 @@ class RealWatchdog implements Watchdog {
     }
   }
 
+  /**
+   * A pretimeout would crash the host early, even between two feeds. The kernel drops one that is not shorter than the
+   * timeout. `wdctl --setpretimeout` would be more direct, but Enterprise Linux 9 lacks it.
+   */
+  async #clearPretimeout(): Promise<void> {
+    const { device } = this.#options;
+    const { pretimeoutMs } = this.#read();
+    if (pretimeoutMs === 0) return;
+    await this.#set(pretimeoutMs);
+    if (this.#read().pretimeoutMs === 0) return;
+    throw unusable(
+      `${device} has a pretimeout of ${pretimeoutMs / 1000} s, which could crash this host before the timeout.`,
+      `Switch it off: wdctl --setpretimeout 0 ${device}`,
+    );
+  }
+
   /** Sets the timeout and checks the driver's flags, which cannot be queried while the device is open. */
   async #set(timeoutMs: number): Promise<void> {
     const { device } = this.#options;
@@ -185,6 +222,8 @@ class RealWatchdog implements Watchdog {
       identity: text("identity"),
       isActive: text("state") === "active",
       timeoutMs: Number(text("timeout")) * 1000,
+      // Only a driver that supports a pretimeout has this file.
+      pretimeoutMs: existsSync(join(directory, "pretimeout")) ? Number(text("pretimeout")) * 1000 : 0,
       noWayOut: text("nowayout") !== "0",
     };
   }
@@ -195,14 +234,15 @@ class RealWatchdog implements Watchdog {
 
   /** Returns the device's directory in sysfs. */
   #directory(): string {
-    const { device } = this.#options;
+    const { device, sysfs = "/sys" } = this.#options;
     try {
       const { rdev } = statSync(device);
       // This decodes the number like glibc's major() and minor(), for majors below 4096 and minors below 1048576.
       const major = (rdev >> 8) & 0xfff;
       const minor = (rdev & 0xff) | ((rdev >> 12) & 0xfff00);
-      if (major === FIRST_MAJOR && minor === FIRST_MINOR) return join(SYSFS, "watchdog0");
-      return join(SYSFS, basename(readlinkSync(`/sys/dev/char/${major}:${minor}`)));
+      const isFirst = major === FIRST_MAJOR && minor === FIRST_MINOR;
+      const name = isFirst ? "watchdog0" : basename(readlinkSync(`${sysfs}/dev/char/${major}:${minor}`));
+      return join(sysfs, "class/watchdog", name);
     } catch (error) {
       const hint =
         "Load the driver of the board's watchdog, or name its device in fencing.watchdog. Old drivers that /sys/class/watchdog does not show (ipmi_watchdog) cannot be used.";

@@ -18,6 +18,8 @@ export interface Watchdog {
    * `timeoutMs`. Throws WATCHDOG_MISSING, or WATCHDOG_UNUSABLE if it cannot be relied upon.
    */
   arm(timeoutMs: number): Promise<number>;
+  /** Whether the device resets the host at its timeout. Otherwise it may take twice as long. */
+  isOnTime(): boolean;
   /** Feeds the watchdog synchronously. Throws WATCHDOG_MISSING if this process has not armed it. */
   feed(): void;
   /**

@@ -381,6 +381,11 @@ export const VM_GUARDS = guards({
     edits: [{ file: SURVEY, find: "tokenUs + 3 * (newest", replace: "tokenUs + 2 * (newest" }],
     attempts: OWN_WORLD_WITH_WATCHDOGS,
   },
+  "a-late-watchdog-counts-twice": {
+    rule: "A watchdog's timeout counts twice, unless its host has reported that it resets at the first expiry (ADR 21).",
+    edits: [{ file: SURVEY, find: "const expiries = isOnTime ? 1 : 2;", replace: "const expiries = 1;" }],
+    attempts: OWN_WORLD_WITH_WATCHDOGS,
+  },
   "a-lost-watchdog-is-told-and-ends-its-machines": {
     rule: "A VM that was promised a watchdog is ended while the lease runs when that cannot be had any more, and until then its host says that nobody may count on it (ADR 21).",
     edits: [

@@ -212,15 +212,16 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
     case "reboot-in-place":
       await hypervisor.rebootInPlace(step.vm);
       return DONE;
-    case "adopt-watchdog": {
-      const timeoutMs = await deps.watchdog.adopt();
-      return timeoutMs === null ? DONE : { kind: "armed", timeoutUs: timeoutMs * 1000 };
+    case "adopt-watchdog":
+    case "arm-watchdog": {
+      const { watchdog } = deps;
+      const timeoutMs =
+        step.kind === "adopt-watchdog"
+          ? await watchdog.adopt()
+          : await watchdog.arm(Math.floor(step.timeoutUs / 1000));
+      if (timeoutMs === null) return DONE;
+      return { kind: "armed", timeoutUs: timeoutMs * 1000, isOnTime: watchdog.isOnTime() };
     }
-    case "arm-watchdog":
-      return {
-        kind: "armed",
-        timeoutUs: (await deps.watchdog.arm(Math.floor(step.timeoutUs / 1000))) * 1000,
-      };
     case "feed-watchdog":
       deps.watchdog.feed();
       return DONE;

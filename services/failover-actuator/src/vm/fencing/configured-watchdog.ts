@@ -74,6 +74,11 @@ export class ConfiguredWatchdog {
     return armedMs;
   }
 
+  /** See `Watchdog.isOnTime`. */
+  isOnTime(): boolean {
+    return this.#current?.isOnTime() === true;
+  }
+
   feed(): void {
     if (this.#current === null)
       throw new QuorateError(
