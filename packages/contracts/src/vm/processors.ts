@@ -31,6 +31,14 @@ const HOST_FLAGS: ReadonlySet<string> = new Set(
   ].flatMap(flagsOf),
 );
 
+/** The register IA32_ARCH_CAPABILITIES and its bits. AMD's processors lack it, and KVM emulates it there. */
+const ARCH_CAPABILITIES: ReadonlySet<string> = new Set(
+  [
+    "arch-capabilities rdctl-no ibrs-all rsba skip-l1dfl-vmentry ssb-no mds-no pschange-mc-no tsx-ctrl taa-no",
+    "sbdr-ssdp-no fbsdp-no psdp-no fb-clear bhi-no pbrsb-no gds-no rfds-no rfds-clear its-no",
+  ].flatMap(flagsOf),
+);
+
 /** libvirt 11 names some eighty more features than libvirt 9. */
 const MOST_NAMED = 8;
 
@@ -51,8 +59,14 @@ export function processorDifference(source: Processor, target: Processor): strin
 }
 
 /** Explains which of a running guest's features `target` cannot give it. Returns null if there are none, or that is unknown. */
-export function guestFlagsDifference(needed: string, { guestFlags }: Processor): string | null {
-  const missing = guestFlags === undefined ? [] : missingFrom(guestFlags, needed);
+export function guestFlagsDifference(needed: string, { guestFlags, model }: Processor): string | null {
+  if (guestFlags === undefined) return null;
+  // QEMU 10.1 no longer lists that register on AMD, but still gives it to a guest with an older machine type.
+  const hidesRegister =
+    /^(AuthenticAMD|HygonGenuine) /.test(model ?? "") && !flagsOf(guestFlags).includes("arch-capabilities");
+  const missing = missingFrom(guestFlags, needed).filter(
+    (flag) => !(hidesRegister && ARCH_CAPABILITIES.has(flag)),
+  );
   return missing.length === 0 ? null : `cannot give a guest the processor features ${listed(missing)}`;
 }
 

@@ -2,7 +2,7 @@
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
 import { child, children } from "./disk-layers.ts";
 import { parseDomain } from "./parse-domain.ts";
-import { attribute, textAt } from "./xml-elements.ts";
+import { attribute, parseLibvirtXml, textAt } from "./xml-elements.ts";
 
 /** Whether the guest sees its host's CPU unchanged, so that it can migrate only to an identical one. */
 export function needsSameProcessor(xml: string): boolean {
@@ -27,6 +27,17 @@ export function runningCpu(live: string): string | null {
 export function modelAndFeatures(cpu: Element): string {
   const parts = ["model", "feature"].flatMap((tag) => children(cpu, tag));
   return `<cpu mode='custom' match='exact'>${parts.map((each) => new XMLSerializer().serializeToString(each)).join("")}</cpu>`;
+}
+
+/**
+ * Takes the result of `modelAndFeatures`. QEMU lists `topoext` for no host, although KVM provides it on AMD, where guests
+ * need it for threads. A start accepts it, because libvirt then counts the physical processor's features too.
+ */
+export function withoutTopoext(described: string): string {
+  const cpu = parseLibvirtXml(described);
+  for (const feature of children(cpu, "feature"))
+    if (attribute(feature, "name") === "topoext") cpu.removeChild(feature);
+  return modelAndFeatures(cpu);
 }
 
 function cpuOf(xml: string): Element | null {

@@ -3,6 +3,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
+import { withoutTopoext } from "../definition/guest-cpu.ts";
 import { readNetwork } from "../definition/libvirt-networks.ts";
 import { linesOf } from "../hypervisor/virsh.ts";
 import type { Platform, Requirement } from "./types.ts";
@@ -130,7 +131,7 @@ async function incompatibleCpus(run: RunVirsh, requirements: readonly Requiremen
     const commands = new Map<string, string>();
     for (const [index, cpu] of cpus.entries()) {
       const path = join(directory, `${index}.xml`);
-      await writeFile(path, cpu.compared);
+      await writeFile(path, cpu.platform.virtType === "kvm" ? withoutTopoext(cpu.compared) : cpu.compared);
       commands.set(
         cpuKey(cpu),
         `hypervisor-cpu-compare ${quoted(path)} ${flagsOf(cpu.platform, "emulator")}`,

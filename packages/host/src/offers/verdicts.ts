@@ -332,7 +332,7 @@ const PLATFORM_LACKS = {
   "CPU model": (name: string) =>
     lacks(
       `the CPU model ${name}`,
-      "Give the VM a CPU model and features that every host has (virsh hypervisor-cpu-baseline), and define it again.",
+      "Give the VM a CPU model and features that every host has, and define it again. To find them, append each host's `virsh domcapabilities` to one file, and run: virsh hypervisor-cpu-baseline --migratable FILE",
     ),
   "Hyper-V feature": (name: string) =>
     lacks(

@@ -1,6 +1,6 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { processorDifference, withPeersHostFlags } from "@quorate/contracts";
+import { guestFlagsDifference, processorDifference, withPeersHostFlags } from "@quorate/contracts";
 import { temporaryDirectory } from "@quorate/testing";
 import { expect, it, onTestFinished } from "vitest";
 import { hostProcessor } from "../../src/index.ts";
@@ -39,6 +39,25 @@ it("goes by libvirt's features where both hosts have them", async () => {
   expect(processorDifference(own, otherKernel)).toContain("future");
   expect(processorDifference(own, { ...own, guestFlags: "sse" })).toContain("vmx");
   expect(processorDifference(own, { ...own, name: "Gold 6330", model: "another" })).not.toBeNull();
+});
+
+it("accepts an AMD host whose newer QEMU no longer lists the emulated arch-capabilities", () => {
+  const amd = (guestFlags: string) => ({
+    name: "EPYC",
+    model: "AuthenticAMD 25 1",
+    flags: "sse",
+    guestFlags,
+  });
+  const old = amd(
+    "arch-capabilities avx2 gds-no mds-no pschange-mc-no rdctl-no rfds-no skip-l1dfl-vmentry sse",
+  );
+  expect(processorDifference(old, amd("avx2 sse"))).toBeNull();
+  expect(guestFlagsDifference(old.guestFlags, amd("avx2 sse"))).toBeNull();
+  expect(processorDifference(old, amd("sse"))).toMatch(/features avx2$/);
+  // A host that lists the register cannot provide the bits that it leaves out.
+  expect(processorDifference(old, amd(old.guestFlags.replace(" rfds-no", "")))).toContain("rfds-no");
+  const intel = { model: "GenuineIntel 6 85" };
+  expect(processorDifference({ ...old, ...intel }, { ...amd("avx2 sse"), ...intel })).toContain("mds-no");
 });
 
 it("reports the flags that a released source requires, as far as no guest sees them", async () => {
