@@ -79,12 +79,19 @@ export async function signOfBackup(run: Run): Promise<string | null> {
 export async function setClock(run: Run): Promise<string | null> {
   const xml = (await run((domain) => ["dumpxml", domain])) ?? "";
   if (!AGENT_CONNECTED.test(xml)) return "it has no guest agent";
-  const failure = await askAgent(run, "--sync");
+  const failure = (await askAgent(run, "--sync")) ?? (await whySyncIsUnsure(run));
   const hasOwnTime = /<clock offset='(variable|absolute)'/.test(xml);
   if (failure === null || hasOwnTime) return failure;
   const refusal = await askAgent(run, "--now");
   // The agent also fails if it has set the time, and only cannot write it to the hardware clock.
   return refusal === null || (await hasHostTime(run)) ? null : refusal;
+}
+
+/** On Windows `--sync` only asks the time service to try, and succeeds even if that reaches no server. */
+async function whySyncIsUnsure(run: Run): Promise<string | null> {
+  const system = await run((domain) => ["guestinfo", domain, "--os"]).catch(() => null);
+  if (system === null) return "its agent does not name its operating system";
+  return system.includes("mswindows") ? "Windows takes the time only from its time server" : null;
 }
 
 async function hasHostTime(run: Run): Promise<boolean> {

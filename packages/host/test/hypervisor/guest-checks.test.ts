@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
-import { pingAgent, signOfBackup } from "../../src/hypervisor/guest-checks.ts";
+import { pingAgent, setClock, signOfBackup } from "../../src/hypervisor/guest-checks.ts";
 import { type DomainCommand, toVirshError } from "../../src/hypervisor/virsh.ts";
 
 /** qemu-ga 10 says this both while the file systems are frozen, and if its configuration forbids the command. */
@@ -28,6 +28,24 @@ it.each([
     return answer;
   };
   expect([(await pingAgent(run)) === null, (await signOfBackup(run)) !== null]).toEqual([isAlive, isFrozen]);
+});
+
+it.each([
+  ["Linux reads its hardware clock", "os.id : debian", "utc", ["--sync"], true],
+  ["Windows only asks its time service", "os.id : mswindows", "localtime", ["--sync", "--now"], true],
+  ["an unknown system may be Windows", new Error("not allowed"), "utc", ["--sync", "--now"], true],
+  ["Windows has a time of its own", "os.id : mswindows", "variable", ["--sync"], false],
+])("a guest's clock counts as set only if it was: %s", async (_name, system, offset, asked, isSet) => {
+  const flags: string[] = [];
+  const run = async (command: DomainCommand) => {
+    const [name = "", , flag = ""] = command("uuid");
+    if (name === "dumpxml")
+      return `<clock offset='${offset}'/><target name='org.qemu.guest_agent.0' state='connected'/>`;
+    if (name === "domtime") return String(flags.push(flag));
+    if (system instanceof Error) throw toVirshError(name, system.message);
+    return system;
+  };
+  expect([(await setClock(run)) === null, flags]).toEqual([isSet, asked]);
 });
 
 it("whatever error a guest agent words, its probe fails with one short line, and libvirt is not blamed", async () => {
