@@ -192,6 +192,26 @@ describe("the real carrier", () => {
     expect(await carrier.inspect("vmbr0")).toBe("up");
     await end();
   });
+
+  // This kernel may lack VLANs. A macvlan copies its parent's carrier in the same way, and vlan-guest.ts has a VLAN.
+  test("of a device on top of a bridge follows that bridge's uplinks", async () => {
+    const { cable, carrier, end } = realWorld();
+    const ip = (line: string) => cable.inHost("ip", "link", ...line.split(" "));
+    for (const line of [
+      "add vmbr0 up type bridge",
+      "set net0 master vmbr0",
+      "add eno1 up master vmbr0 type ifb",
+      "add upper link vmbr0 up type macvlan",
+      "add outer up type bridge",
+      "add port link vmbr0 up master outer type macvlan",
+    ])
+      ip(line);
+    const both = async () => [await carrier.inspect("upper"), await carrier.inspect("outer")];
+    await expect.poll(both).toEqual(["up", "up"]);
+    ip("set eno1 down");
+    expect(await both()).toEqual(["down", "down"]);
+    await end();
+  });
 });
 
 describe("the real address", () => {

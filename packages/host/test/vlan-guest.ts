@@ -33,6 +33,14 @@ ip -n far link add link switch name switch.7 type vlan id 7
 ip -n far link set switch.7 up
 ip -n far addr add 10.9.0.2/24 dev switch.7`;
 
+/** The same bond as a bridge's uplink. The veth stands for a guest, whose port keeps the bridge's carrier up. */
+const VLAN_ON_BRIDGE = `
+ip link add vmbr0 up type bridge
+ip link set uplink master vmbr0
+ip link add guest0 up master vmbr0 type veth peer name guest1
+ip link set guest1 up
+ip link add link vmbr0 name vmbr0.10 up type vlan id 10`;
+
 function run(script: string): string {
   return execFileSync("sh", ["-ec", script], { encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });
 }
@@ -92,4 +100,9 @@ await until("an answer when one card is out", isAnswered);
 equal(await carrier.inspect(DEVICE), "up");
 run("ip -n far link set port1 down");
 await until("no carrier when both are", async () => (await carrier.inspect(DEVICE)) === "down");
+run(`${VLAN_ON_BRIDGE}\nip -n far link set port0 up`);
+await until("a carrier on a bridge's VLAN", async () => (await carrier.inspect("vmbr0.10")) === "up");
+run("ip -n far link set port0 down");
+await until("none beside a guest alone", async () => (await carrier.inspect("vmbr0.10")) === "down");
+run("ip link delete guest0; ip link delete vmbr0");
 await Promise.all([gate.close(), tool.close()]);

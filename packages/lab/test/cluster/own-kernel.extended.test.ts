@@ -44,6 +44,8 @@ const VLAN = [
   "an answer behind an open gate alone",
   "an answer when one card is out",
   "no carrier when both are",
+  "a carrier on a bridge's VLAN",
+  "none beside a guest alone",
 ];
 
 const PORTS = [
