@@ -66,6 +66,21 @@ note_cache() {
   fi
 }
 
+# At shutdown, quorate-disks.service must release the loop devices before their file systems are unmounted. It cannot name
+# those, and one with `nofail` has no order relative to local-fs.target. So an empty unit stands between the two: systemd
+# orders it after the mount of its working directory. A second call for a directory fails, because the unit exists.
+# Usage: order_unmount DIRECTORY
+order_unmount() {
+  timeout 5 systemd-run --no-block --remain-after-exit --unit="quorate-disks-$(echo "$1" | cksum | cut -d ' ' -f 1)" \
+    --description="Quorate replicated disks in $1" --property=WorkingDirectory="$1" --property=DefaultDependencies=no \
+    --property=Before=quorate-disks.service --property=Before=shutdown.target --property=Conflicts=shutdown.target \
+    true </dev/null >/dev/null 2>&1 || true
+}
+# Prints the directories of these images, as far as they are files.
+directories_of() {
+  for image; do [ ! -f "$image" ] || dirname "$(realpath "$image")"; done
+}
+
 # A step of a process that has crashed must not take effect after its successor has inspected the resources.
 exec 9>>"$runs/lock"
 if [ "$step" = take-over ]; then
@@ -74,6 +89,7 @@ if [ "$step" = take-over ]; then
   rm -f "$runs/keep-flushes"
   # This unit detaches the copies at shutdown. A container has no systemd.
   timeout 5 systemctl start --no-block quorate-disks.service >/dev/null 2>&1 || true
+  { echo "$states"; directories_of "$runs"/*/*.image; } | sort -u | while read -r each; do order_unmount "$each"; done
   # An older Quorate may have attached or stamped a volume since this version last did.
   for link in "$runs"/*/*.meta; do
     file=${link#"$runs"/}
@@ -476,6 +492,7 @@ case $step in
       link_device "$state/$volume.meta" "$run/$volume.meta" $((minor + 200000))
       review_metadata "$volume" "$minor"
       attach_volume "$volume" "$minor"
+      [ ! -f "$path" ] || order_unmount "$(directories_of "$path")"
     done
     [ ! -e "$state/connected" ] || lock_images
     ;;
