@@ -14,7 +14,7 @@ export async function apiDocument(): Promise<object> {
         title: "Quorate's console",
         version: "1",
         description:
-          "The state of the cluster, with the same fields as the commands' `--json`. On the host's loopback address, reading needs no login.",
+          "The state of the cluster, with the same fields as the commands' `--json`. On the host's loopback address, root may read without a login.",
       },
       servers: [{ url: API_PREFIX }],
       components: {

@@ -5,6 +5,7 @@ import { Audit } from "./audit.ts";
 import { Commands } from "./commands.ts";
 import { CookieSigner } from "./cookie-signer.ts";
 import { ClusterLogouts } from "./logouts.ts";
+import { PeerUsers } from "./peer-user.ts";
 import { ClusterPoller } from "./poller.ts";
 import { Queries } from "./queries.ts";
 import { QueryRate } from "./query-rate.ts";
@@ -29,6 +30,7 @@ export interface Backend {
   audit: Audit;
   commands: Commands;
   logouts: ClusterLogouts;
+  peers: PeerUsers;
   poller: ClusterPoller;
   queries: Queries;
   queryRate: QueryRate;
@@ -57,6 +59,7 @@ export function createBackend(deps: ConsoleDeps): Backend {
     audit: new Audit(deps.record),
     commands: new Commands(deps),
     logouts,
+    peers: new PeerUsers(),
     poller,
     queries: new Queries(deps, poller),
     queryRate: new QueryRate(),

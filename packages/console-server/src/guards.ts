@@ -29,6 +29,7 @@ export const SECURITY_HEADERS = {
 
 const LOOPBACK_HOST = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/i;
 const LOOPBACK_ADDRESS = /^(?:(?:::ffff:)?127\.[\d.]+|::1)$/;
+const PROXY_HEADERS = ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-real-ip"];
 
 export async function addSecurityHeaders(_request: FastifyRequest, reply: FastifyReply): Promise<void> {
   void reply.headers(SECURITY_HEADERS);
@@ -59,14 +60,22 @@ export async function requireSameOrigin({ headers }: FastifyRequest): Promise<vo
   );
 }
 
-/** Any local account may read on loopback. On a cluster address, reading needs a login or a token. */
+/** Reading needs a login or a token, except for root on loopback. */
 export async function requireReader(request: FastifyRequest): Promise<void> {
-  // A wrong token is refused on loopback too, so that a script learns of it before it needs to change something.
+  const hasLogin = request.server.backend.sessions.read(request.headers.cookie) !== null;
+  // A wrong token is refused for root too, so that a script learns of it before it needs to change something.
+  if (hasLogin || bearerOf(request) !== null || !(await isLocalRoot(request))) callerOf(request);
+}
+
+/** Any local user may read the verdict. */
+export async function requireReaderUnlessLocal(request: FastifyRequest): Promise<void> {
   if (request.server.listenerKind === "address" || bearerOf(request) !== null) callerOf(request);
-  else {
-    const session = request.server.backend.sessions.read(request.headers.cookie);
-    if (session !== null) markAuthenticated(request, session.role);
-  }
+}
+
+/** A proxy may run as root, but its clients are not root. So its headers can only take the right away. */
+export async function isLocalRoot({ server, headers, socket }: FastifyRequest): Promise<boolean> {
+  if (server.listenerKind === "address" || PROXY_HEADERS.some((name) => name in headers)) return false;
+  return await server.backend.peers.isPrivileged(socket);
 }
 
 export async function limitQueryRate(request: FastifyRequest): Promise<void> {

@@ -9,7 +9,7 @@ const LONGEST_WAIT_MS = 30_000;
  * query beyond the rate waits for its turn, so a script that sends many still works.
  */
 export class QueryRate {
-  /** When each caller's queries so far would have ended at the steady rate. All callers without a login share one. */
+  /** When each caller's queries so far would have ended at the steady rate. Null stands for root without a login. */
   readonly #busyUntilMs = new Map<string | null, number>();
 
   /** Returns how long the query must wait. Throws QuorateError ALREADY_RUNNING if too many wait. */
@@ -20,7 +20,7 @@ export class QueryRate {
     if (delayMs > LONGEST_WAIT_MS)
       throw new QuorateError(
         "ALREADY_RUNNING",
-        `Too many queries of ${caller ?? "users without a login"} are waiting.`,
+        `Too many queries of ${caller ?? "root"} are waiting.`,
         `Send at most ${1000 / INTERVAL_MS} a second.`,
       );
     this.#busyUntilMs.set(caller, untilMs);

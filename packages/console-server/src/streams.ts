@@ -6,7 +6,7 @@ import { VmFeed } from "./vm-feed.ts";
 import type { TimelineUpdate } from "./timeline.ts";
 import type { ClusterSnapshot, ClusterPoller } from "./poller.ts";
 
-/** Each role has this limit, and so have local users without a login, so that none can lock the others out. */
+/** Each role has this limit, and so has root without a login, so that none can lock the others out. */
 const STREAMS_LIMIT = 32;
 /** A client that falls further behind is disconnected. It reconnects and receives the current state. */
 const BEHIND_LIMIT_BYTES = 8 * 1024 * 1024;

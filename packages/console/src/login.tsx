@@ -1,5 +1,5 @@
 import { useSignal } from "@preact/signals";
-import { isLoginNeeded, login } from "./session.ts";
+import { login } from "./session.ts";
 
 /** The form for users who are not logged in. */
 export function LoginForm() {
@@ -18,7 +18,7 @@ export function LoginForm() {
         void enter();
       }}
     >
-      {isLoginNeeded.value ? (
+      {location.protocol === "https:" ? (
         <p>
           Log in with your token. To create one, run <code>quorate token create NAME</code> on a host.
         </p>

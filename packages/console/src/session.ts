@@ -1,4 +1,4 @@
-/** The login session. On the host itself, viewing needs no login, but changing anything does. */
+/** The login session. Root on the host itself may view without a login, but changing anything needs one. */
 import { mayRun } from "@quorate/contracts/console-roles";
 import type { Session } from "@quorate/queries";
 import { signal } from "@preact/signals";
@@ -6,7 +6,7 @@ import { ask, type Failure } from "./api.ts";
 import { at, go } from "./route.ts";
 
 export const session = signal<Session | null>(null);
-/** True for access over the network, where nothing is shown before login. */
+/** True for everybody but root on loopback. Nothing is shown before a login then. */
 export const isLoginNeeded = signal(false);
 
 /** Before a login every action is offered, because its dialog asks for the login. */

@@ -1,6 +1,6 @@
 // flood.mjs SECONDS KIND:ADDRESS:PORT:COUNT... loads a lab host's listeners as a client without a login could.
 // `idle` and `tls` keep COUNT connections, and replace each one that ends. `http` and `https` send a request on each too.
-// `query` is `http` without a token, and repeats the console's costliest queries on each connection.
+// `query` is `http` without a token, and repeats a query that anybody may send and one that is refused.
 // `udp` sends COUNT datagrams a second. It prints "flooding" once it has begun.
 import { randomBytes } from "node:crypto";
 import { createSocket } from "node:dgram";
@@ -10,7 +10,7 @@ import { connect as connectTls } from "node:tls";
 const [seconds, ...targets] = process.argv.slice(2);
 const RETRY_MS = 2000;
 const REQUEST = "GET /api/v1/status HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer wrong\r\n\r\n";
-const QUERIES = ["tolerance", "links", "plan?if=node+1+down"].map(
+const QUERIES = ["verdict", "tolerance"].map(
   (path) => `GET /api/v1/${path} HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n`,
 );
 let queries = 0;

@@ -22,7 +22,7 @@ export function readNotifyProblems(runDir: string): ReceivedReason[] {
 export function storeNotifyProblems(runDir: string, problems: readonly Problem[]): void {
   try {
     if (problems.length === 0) rmSync(pathOf(runDir), { force: true });
-    else writeRunFileSync(pathOf(runDir), { problems }, 0o644);
+    else writeRunFileSync(pathOf(runDir), { problems }, 0o600);
   } catch {
     // The run directory may be full. The journal has the failed deliveries too.
   }

@@ -24,7 +24,7 @@ export function readRollingRestartProblem(runDir: string): RollingRestartProblem
 export function storeRollingRestartProblem(runDir: string, problem: RollingRestartProblem | null): void {
   try {
     if (problem === null) rmSync(pathOf(runDir), { force: true });
-    else writeRunFileSync(pathOf(runDir), problem, 0o644);
+    else writeRunFileSync(pathOf(runDir), problem, 0o600);
   } catch {
     // The run directory may be full.
   }

@@ -47,6 +47,7 @@ export class OperatorFileLoop {
     const state = this.#options.state();
     const { ref, text } = state.stored;
     const committed = state.quorum?.committed ?? null;
+    file.restrict();
     const content = file.read();
     const verdict = evaluateOperatorFile(
       {

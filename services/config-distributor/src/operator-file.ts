@@ -1,4 +1,12 @@
-import { type FSWatcher, readFileSync, realpathSync, type BigIntStats, statSync, watch } from "node:fs";
+import {
+  chmodSync,
+  type FSWatcher,
+  readFileSync,
+  realpathSync,
+  type BigIntStats,
+  statSync,
+  watch,
+} from "node:fs";
 import { open, rename, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { OperatorFileContent } from "@quorate/core-config";
@@ -42,6 +50,16 @@ export class OperatorFile {
     this.#watcher = null;
   }
 
+  /** Takes away the rights of users other than the file's owner and group. An editor or `cp` may have granted them. */
+  restrict(): void {
+    try {
+      const stats = statSync(this.path);
+      if (stats.isFile() && (stats.mode & 0o007) !== 0) chmodSync(this.path, stats.mode & 0o7770);
+    } catch {
+      // The file is missing, or on a read-only file system.
+    }
+  }
+
   /** Returns the file's current content. This costs a single stat while the file is unchanged. */
   read(): OperatorFileContent {
     let identity: string;
@@ -79,7 +97,7 @@ export class OperatorFile {
       try {
         await file.writeFile(encodeText(text));
         if (original !== null) await file.chown(original.uid, original.gid);
-        await file.chmod(original === null ? 0o644 : original.mode & 0o7777);
+        await file.chmod(original === null ? 0o640 : original.mode & 0o7777);
         await file.sync();
       } finally {
         await file.close();

@@ -316,9 +316,11 @@ describe("the operator's file", () => {
     const node = cluster.node(8);
     const wanted = withPrio(ORIGINAL, 2, 77);
     // The file is replaced by a rename, as editors do.
-    writeFileSync(`${node.configFile}.new`, wanted);
+    writeFileSync(`${node.configFile}.new`, wanted, { mode: 0o644 });
     renameSync(`${node.configFile}.new`, node.configFile);
     await until("noticed", () => node.eventTypes().includes("file_differs"));
+    // Other users must not read the configuration.
+    expect(statSync(node.configFile).mode & 0o777).toBe(0o640);
     const { fileNote, committed } = await node.status();
     expect(fileNote).toMatchObject({ code: "FILE_OFFERED" });
     expect(fileNote?.message).toContain(`quorate config apply ${node.configFile}`);

@@ -123,7 +123,7 @@ it("keeps an operator's connection, and opens its stream, while a viewer holds a
   for (const answer of [before, during, ...viewers]) answer.destroy();
 });
 
-it("opens a user's stream while local users without a login hold all of theirs", async () => {
+it("opens a user's stream while root, without a login, holds all of its own", async () => {
   const local = await Promise.all(Array.from({ length: 33 }, () => fetch(`${site.origin}/api/v1/stream`)));
   expect(local.filter(({ ok }) => ok)).toHaveLength(32);
   const sent = request({

@@ -4,7 +4,7 @@ import { addSecurityHeaders, refreshLogin, requireLoopbackHost, requireReader } 
 import { recordRefusal } from "../refusals.ts";
 import { actionRoutes } from "./actions.ts";
 import { pageRoutes } from "./page.ts";
-import { queryRoutes } from "./queries.ts";
+import { queryRoutes, verdictRoutes } from "./queries.ts";
 import { screenRoutes } from "./screen.ts";
 import { sessionRoutes } from "./session.ts";
 import { streamRoutes } from "./stream.ts";
@@ -20,6 +20,7 @@ export const consoleRoutes: FastifyPluginAsync = async (app) => {
   app.setNotFoundHandler(rejectUnknownRoute);
   await app.register(pageRoutes);
   await app.register(sessionRoutes, { prefix: API_PREFIX });
+  await app.register(verdictRoutes, { prefix: API_PREFIX });
   await app.register(guardedRoutes, { prefix: API_PREFIX });
 };
 

@@ -7,6 +7,8 @@ import {
   StorageListSchema,
   ToleranceSchema,
   UnmanagedVmsSchema,
+  verdictOf,
+  VERDICTS,
   VersionLineSchema,
   VmDetailsSchema,
   VmHistorySchema,
@@ -16,7 +18,7 @@ import {
 } from "@quorate/queries";
 import type { FastifyPluginAsyncZod } from "fastify-type-provider-zod";
 import { z } from "zod";
-import { limitQueryRate } from "../guards.ts";
+import { limitQueryRate, requireReaderUnlessLocal } from "../guards.ts";
 import { responses } from "./responses.ts";
 
 const NoParameters = z.strictObject({});
@@ -32,6 +34,21 @@ function described<Query extends z.ZodType, Answer extends z.ZodType>(
 ) {
   return { schema: { operationId, summary, querystring, response: responses(answer) } };
 }
+
+export const verdictRoutes: FastifyPluginAsyncZod = async (app) => {
+  app.addHook("onRequest", requireReaderUnlessLocal);
+
+  app.get(
+    "/verdict",
+    described(
+      "get-verdict",
+      "the first word of quorate status; on loopback, any user may read it",
+      NoParameters,
+      z.object({ verdict: z.enum(VERDICTS) }),
+    ),
+    async () => ({ verdict: verdictOf(await app.backend.queries.status()) }),
+  );
+};
 
 /** The read-only routes. All callers of the first two share one poll, so those need no rate limit. */
 export const queryRoutes: FastifyPluginAsyncZod = async (app) => {

@@ -1,7 +1,7 @@
 import { SessionSchema } from "@quorate/queries";
 import type { FastifyPluginAsyncZod } from "fastify-type-provider-zod";
 import { z } from "zod";
-import { requireSameOrigin } from "../guards.ts";
+import { isLocalRoot, requireSameOrigin } from "../guards.ts";
 import { json, REFUSALS } from "./responses.ts";
 
 const Session = SessionSchema.meta({ id: "Session" });
@@ -21,9 +21,9 @@ export const sessionRoutes: FastifyPluginAsyncZod = async (app) => {
         200: json("The answer.", z.object({ session: Session.nullable(), isNeeded: z.boolean() })),
       },
     },
-    handler: ({ headers }) => ({
-      session: app.backend.sessions.read(headers.cookie),
-      isNeeded: app.listenerKind === "address",
+    handler: async (request) => ({
+      session: app.backend.sessions.read(request.headers.cookie),
+      isNeeded: !(await isLocalRoot(request)),
     }),
   });
 

@@ -10,6 +10,9 @@ export async function checkConsoleAccess(first: DebianHost, second: DebianHost):
   const secret = (
     await first.run("quorate token create anna --role vm-operator --expires 1h | tail -n 1")
   ).trim();
+  const asNobody = (path: string) => first.run(`setpriv --reuid=nobody curl -s ${API}/${path}`);
+  expect(await asNobody("status")).toContain("LOGIN_REFUSED");
+  expect(await asNobody("verdict")).toMatch(/^\{"verdict":"[A-Z]+"\}/);
   expect(await first.run("quorate token list")).toMatch(/anna +vm-operator +\d{4}-/);
   const login = (text: string) => first.run(`curl -si ${API}/session --json '{"secret":"${text}"}'`);
   const cookie = /^set-cookie: ([^;]*)/im.exec(await login(secret))?.[1] ?? "";

@@ -14,7 +14,7 @@ done 2> /dev/null`;
 
 /** None of these holds a secret, or is locked with flock. */
 const PUBLIC_FILES = [
-  /^read \/etc\/quorate\/(?:cluster\.conf|node\.env|\w+\.crt|ssh-names)$/,
+  /^read \/etc\/quorate\/(?:node\.env|\w+\.crt|ssh-names)$/,
   /^read \/run\/quorate\/(?:node\.json|real-time\.json|relocated|service\.lock|pids\/.*)$/,
   /^read \/run\/quorate-self-test$/,
 ];

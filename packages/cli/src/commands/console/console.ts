@@ -41,7 +41,7 @@ export async function showConsole({ runDir = DEFAULT_RUN_DIR, stateDir }: NodeDi
   return {
     json: { url, tunnel, network, login, loginUntil: new Date(untilMs).toISOString() },
     text: `${url}
-This address is enough to look. To change things too, open this link; it works once, within 15 minutes:
+This address is enough for root to look. As another user, or to change things, open this link; it works once, within 15 minutes:
 ${login}
 From another computer, run this first, with this host's name, then open the same link there: ${tunnel}
 ${network.map((address) => `Over the network, with a token (quorate token create NAME): ${address}\n`).join("")}`,

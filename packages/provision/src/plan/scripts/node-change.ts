@@ -49,7 +49,7 @@ export const START_SCRIPT = lockedScript([nodeChange.start]);
 
 /** Reinitialises a surviving host for a recovered cluster. All its promises to the old cluster become void. */
 export function recoverScript({ node, document }: { node: NodeId; document: string }): string {
-  const files = [{ name: "cluster.conf", content: encodeText(document), mode: 0o644 }];
+  const files = [{ name: "cluster.conf", content: encodeText(document), mode: 0o640 }];
   return lockedScript([common.saveFiles, nodeChange.recover], { node }, fileArguments(files));
 }
 

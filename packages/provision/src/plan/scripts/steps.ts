@@ -53,7 +53,7 @@ export function fileArguments(files: readonly SecretFile[]): string[] {
 function preparationScript({ node, document, keys, service }: Preparation, lastPiece: string): string {
   const files = [
     ...keys,
-    { name: "cluster.conf", content: encodeText(document), mode: 0o644 },
+    { name: "cluster.conf", content: encodeText(document), mode: 0o640 },
     { name: "node.env", content: Buffer.from(`QUORATE_NODE_ID=${node}\n`), mode: 0o644 },
   ];
   return lockedScript(
