@@ -186,7 +186,17 @@ describe("commands on a node whose membership and actuator are down", () => {
     expect(text).toContain("disarmed_until");
     expect((await quorate(["arm", ...where])).out).toContain("version 4");
     expect(text).not.toContain("disarmed_until");
-    expect((await quorate(["config", "apply", file, ...where])).out).toContain("version 5");
+    const before = text;
+    expect(await quorate(["config", "apply", file, ...where])).toMatchObject({
+      code: 107,
+      errors: mentioning("250 -> 98", "--force"),
+    });
+    const tried = await quorate(["config", "apply", file, "--force", "--dry-run", ...where]);
+    expect(tried).toMatchObject({ code: 0, out: mentioning("250 -> 98") });
+    expect(text).toBe(before);
+    expect((await quorate(["config", "apply", file, "--force", ...where])).out).toMatch(
+      mentioning("250 -> 98", "version 5"),
+    );
     expect(text).toBe(CLUSTER_CONF.replace("config_version: 1", "config_version: 5"));
     expect((await quorate(["config", "show", ...where])).out).toBe(text);
   });
@@ -194,10 +204,10 @@ describe("commands on a node whose membership and actuator are down", () => {
   it("warn about a likely mistake in an applied file", async () => {
     const seconds = join(directory, "seconds.conf");
     writeFileSync(seconds, `${CLUSTER_CONF}machines {\n\tshutdown_grace: 60\n}\n`);
-    const applied = await quorate(["config", "apply", seconds, ...where]);
+    const applied = await quorate(["config", "apply", seconds, "--force", ...where]);
     expect(applied).toMatchObject({ code: 0, out: mentioning("committed") });
     expect(applied.out).toMatch(mentioning("shutdown_grace", 60, 60_000));
-    await quorate(["config", "apply", file, ...where]);
+    await quorate(["config", "apply", file, "--force", ...where]);
   });
 
   it("refuse a key that only another node knows as revoked, whatever the file's version", async () => {
@@ -222,7 +232,7 @@ describe("commands on a node whose membership and actuator are down", () => {
     const raised = CLUSTER_CONF.replace("config_version: 1", "config_version: 99");
     const path = join(directory, "revoked.conf");
     writeFileSync(path, raised.replace("nodelist {", `$&\n${node}`));
-    expect(await quorate(["config", "apply", path, ...where])).toMatchObject({
+    expect(await quorate(["config", "apply", path, "--force", ...where])).toMatchObject({
       code: 107,
       errors: mentioning("revoked"),
     });
@@ -271,7 +281,7 @@ describe("commands on a node whose membership and actuator are down", () => {
     expect(text).toMatch(/by somebody else[^]*$/);
     expect(text).toContain("prio: 97");
     rivalChanges = 1;
-    const whole = await quorate(["config", "apply", file, ...where]);
+    const whole = await quorate(["config", "apply", file, "--force", ...where]);
     expect(whole).toMatchObject({ code: 1, errors: expect.stringContaining("Too late.") });
   });
 

@@ -13,9 +13,22 @@ const AdoptionSchema = z.object({
   left: z.array(z.object({ vm: z.string(), why: z.string(), hint: z.string() })),
 });
 
+const RestorationSchema = z.object({
+  warnings: z.array(z.string()),
+  changes: z.array(z.object({ text: z.string() })),
+});
+
 const READERS: Record<PlannedAction["action"], z.ZodType<Sentences>> = {
   "vm.adopt": AdoptionSchema.transform(adoptionSentences),
   rebalance: MovePlanSchema.transform(rebalanceSentences),
+  "config.restore": RestorationSchema.transform(({ warnings, changes }) => ({
+    effects: [
+      changes.length === 0 ? "No setting changes." : "The next version makes these changes, on all nodes:",
+      ...changes.map(({ text }) => text),
+      ...warnings,
+    ],
+    obstacles: [],
+  })),
   "node.reboot": SentencesSchema.extend({ interrupts: z.array(z.string()) }).transform(
     ({ interrupts, ...sentences }) => ({ ...sentences, limits: { interrupt_only: interrupts.join(",") } }),
   ),

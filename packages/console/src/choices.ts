@@ -99,7 +99,7 @@ export function choicesFor(
     const choice = {
       title: "Restore this version",
       action: { action: "config.restore", digest: name },
-      fields: [],
+      fields: [selection("force", "If it would undo later commands", { no: "refuse", yes: "undo them too" })],
     };
     return { title: `Configuration ${name.slice(0, 12)}`, choices: [choice] };
   }

@@ -51,6 +51,7 @@ export type { RenderedCheck } from "./render-check.ts";
 export { dangerousEntries, renderCheck } from "./render-check.ts";
 export type { ShownValue } from "./render-show.ts";
 export { renderShow, shownValues } from "./render-show.ts";
+export { changesBetween, prioPath, type SettingChange, type Settings, settingsOf } from "./settings.ts";
 export { parseDocument, printDocument } from "./syntax/parser.ts";
 export { decodeText, encodeText } from "./syntax/text-encoding.ts";
 export type { Timing } from "./timing.ts";

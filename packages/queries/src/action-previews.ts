@@ -141,7 +141,8 @@ function previewDetails(action: Action, inputs: PreviewInputs): PartialPreview {
       return {
         effects: [
           `The content of version ${action.digest.slice(0, 12)} becomes the next version, on all nodes.`,
-          "The console's tokens and the hosts' keys stay as they are, and no node or witness is added or removed.",
+          "Drains, disarm, swapped priorities, the console's tokens and the hosts' keys stay as they are, and no node or witness is added or removed.",
+          PLAN_NEEDS_LOGIN,
         ],
         obstacles: [],
       };

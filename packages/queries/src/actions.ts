@@ -40,7 +40,13 @@ export const ActionSchema = z.discriminatedUnion("action", [
     .refine(({ vm, xml }) => (vm === undefined) !== (xml === undefined), "either vm or xml is needed"),
   z.strictObject({ action: z.literal("disarm"), for: Duration }),
   z.strictObject({ action: z.literal("arm") }),
-  z.strictObject({ action: z.literal("config.restore"), digest: z.string().regex(/^[0-9a-f]{12,64}$/) }),
+  z.strictObject({
+    action: z.literal("config.restore"),
+    digest: z.string().regex(/^[0-9a-f]{12,64}$/),
+    force: FlagField.optional().describe(
+      "Whether it also undoes what commands have changed after the next change.",
+    ),
+  }),
   z.strictObject({
     action: z.literal("vm.adopt"),
     vm: Vm,
@@ -76,10 +82,13 @@ export type Action = z.infer<typeof ActionSchema>;
 export const DEFINITION_FILE = "definition.xml";
 
 /** An action that only its command can plan. */
-export type PlannedAction = Extract<Action, { action: "vm.adopt" | "rebalance" | "node.reboot" }>;
+export type PlannedAction = Extract<
+  Action,
+  { action: "vm.adopt" | "rebalance" | "node.reboot" | "config.restore" }
+>;
 
 export function isPlanned(action: Action): action is PlannedAction {
-  return action.action === "vm.adopt" || action.action === "rebalance" || action.action === "node.reboot";
+  return ["vm.adopt", "rebalance", "node.reboot", "config.restore"].includes(action.action);
 }
 
 function plannedArguments(action: PlannedAction, mode: "--yes" | "--dry-run"): string[] {
@@ -97,6 +106,12 @@ function plannedArguments(action: PlannedAction, mode: "--yes" | "--dry-run"): s
         ...(isSet(action.if_needed) ? ["--if-needed"] : []),
         ...(action.interrupt_only === undefined ? [] : [`--interrupt-only=${action.interrupt_only}`]),
         mode,
+      ];
+    case "config.restore":
+      return [
+        ...["config", "restore", action.digest.slice(0, 12)],
+        ...(isSet(action.force) ? ["--force"] : []),
+        ...(mode === "--dry-run" ? [mode] : []),
       ];
   }
 }
@@ -130,6 +145,7 @@ function argumentsOf(action: Action): string[] {
       return ["vm", "define", action.vm === undefined ? DEFINITION_FILE : `--domain=${action.vm}`];
     case "vm.adopt":
     case "rebalance":
+    case "config.restore":
       return plannedArguments(action, "--yes");
     case "node.reboot":
       // The run may reboot this very host. The status shows its progress.
@@ -144,8 +160,6 @@ function argumentsOf(action: Action): string[] {
       return ["disarm", "--for", action.for];
     case "arm":
       return ["arm"];
-    case "config.restore":
-      return ["config", "restore", action.digest.slice(0, 12)];
   }
 }
 

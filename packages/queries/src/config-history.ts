@@ -4,6 +4,7 @@ import {
   type ConfigRef,
   type NodeId,
   QuorateError,
+  type ReceivedReason,
 } from "@quorate/contracts";
 import { encodeText } from "@quorate/corosync-conf";
 import { type Bus, type RevisionEntry, readRevisionHistory } from "@quorate/runtime";
@@ -38,8 +39,8 @@ export function commitDoubts(
   });
 }
 
-/** Returns the config revisions of the other nodes that answer. */
-async function versionsElsewhere(bus: Bus, own: NodeId, text: string): Promise<ConfigRef[]> {
+/** Returns the history entries of the other nodes that answer. */
+async function versionsElsewhere(bus: Bus, own: NodeId, text: string): Promise<Version[]> {
   const { nodes } = parseConfiguration(text, "running.conf").config;
   const asked = nodes
     .filter(({ id }) => id !== own)
@@ -47,9 +48,7 @@ async function versionsElsewhere(bus: Bus, own: NodeId, text: string): Promise<C
       bus.request("config-distributor", "history", id, { limit: ALL_ENTRIES }, ELSEWHERE_LIMIT_MS),
     );
   const answers = await Promise.allSettled(asked);
-  return answers.flatMap((answer) =>
-    answer.status === "fulfilled" ? answer.value.entries.map(({ ref }) => ref) : [],
-  );
+  return answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value.entries : []));
 }
 
 type Version = Omit<RevisionEntry, "text" | "stickinessDue">;
@@ -69,7 +68,53 @@ export async function askVersions(bus: Bus, nodeId: NodeId, limit: number): Prom
     bus.request("config-distributor", "history", nodeId, { limit }, HISTORY_LIMIT_MS),
     bus.request("config-distributor", "status", nodeId, {}, HISTORY_LIMIT_MS),
   ]);
-  return { entries, committed, elsewhere: await versionsElsewhere(bus, nodeId, text), leftOut: [] };
+  const elsewhere = (await versionsElsewhere(bus, nodeId, text)).map(({ ref }) => ref);
+  return { entries, committed, elsewhere, leftOut: [] };
+}
+
+export interface RevisionHistory {
+  /** The versions that this node has, oldest first. */
+  readonly revisions: readonly { readonly version: number; readonly text: string }[];
+  /** Why each version was made, as far as any node remembers. */
+  readonly reasons: ReadonlyMap<number, ReceivedReason>;
+}
+
+/** These say how a node came by a version, not why it was made. */
+const COPY_CODES: ReadonlySet<string> = new Set(["RESTAMPED", "CAUGHT_UP", "REPAIRED", "RECOVERED"]);
+
+/** Leaves out what was never committed. The other nodes give the reasons of versions that this one has missed. */
+export async function revisionHistory(
+  bus: Bus,
+  { nodeId, stateDir }: { nodeId: NodeId; stateDir: string },
+): Promise<RevisionHistory> {
+  const { text } = await bus.request("config-distributor", "status", nodeId, {}, HISTORY_LIMIT_MS);
+  const elsewhere = await versionsElsewhere(bus, nodeId, text);
+  return mergedHistory(storedRevisions(stateDir).toArray(), elsewhere);
+}
+
+export function mergedHistory(
+  own: readonly Pick<RevisionEntry, "ref" | "reason" | "text">[],
+  elsewhere: readonly Pick<RevisionEntry, "ref" | "reason">[],
+): RevisionHistory {
+  const all = [...own, ...elsewhere];
+  const doubts = commitDoubts(all, null, []);
+  const isCommitted = (_: unknown, index: number) => doubts[index] !== "never committed";
+  const reasons = new Map<number, ReceivedReason>();
+  for (const { ref, reason } of all.filter(isCommitted)) {
+    // A host that has joined later has INIT for the version that it began with.
+    const isKnown = (reasons.get(ref.version)?.code ?? "INIT") !== "INIT";
+    if (!isKnown && !COPY_CODES.has(reason.code)) reasons.set(ref.version, reason);
+  }
+  const revisions = own.filter(isCommitted).map(({ ref, text }) => ({ version: ref.version, text }));
+  return { revisions: revisions.sort((left, right) => left.version - right.version), reasons };
+}
+
+function* storedRevisions(stateDir: string): Generator<RevisionEntry> {
+  try {
+    yield* readRevisionHistory(stateDir, encodeText, () => undefined);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+  }
 }
 
 /**
@@ -108,14 +153,7 @@ export function versionList({ entries, committed, elsewhere }: Versions): Versio
 
 /** Returns the text of a config revision, or null if it is not in this node's history. */
 export function versionText(stateDir: string, digest: string): string | null {
-  try {
-    for (const { ref, text } of readRevisionHistory(stateDir, encodeText, () => undefined)) {
-      if (ref.digest === digest) return text;
-    }
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-  }
-  return null;
+  return storedRevisions(stateDir).find(({ ref }) => ref.digest === digest)?.text ?? null;
 }
 
 /**

@@ -29,6 +29,8 @@ import { z } from "zod";
 
 /** The number of revisions that the history retains. */
 export const HISTORY_LIMIT = 200;
+/** The number of applied files that it retains even if they are older. The first version counts as one. */
+const APPLIED_LIMIT = 20;
 
 /** The schema of `running.json`: the running revision's ref and its metadata. */
 const RunningSchema = ConfigRefSchema.extend({
@@ -194,7 +196,8 @@ export class RevisionStore {
 
   /**
    * Of consecutive entries with the same content, retains the first and the last. Then drops the oldest beyond the
-   * limit, except for the last one with each key, which shows that the key was revoked.
+   * limit, except for the last one with each key, which shows that the key was revoked, and for the last applied
+   * files, with which `config apply` compares their next edit.
    */
   #prune(): void {
     const retained: KeptEntry[] = [];
@@ -209,8 +212,15 @@ export class RevisionStore {
         sameContent(after.ref, entry.ref);
       (isMiddle ? dropped : retained).push(entry);
     }
-    for (const [index, entry] of retained.slice(0, -HISTORY_LIMIT).entries())
-      if (entry.hostKeys.every((key) => retained[index + 1]?.hostKeys.includes(key))) dropped.push(entry);
+    const applied = retained
+      .filter(({ reason }) => reason.code === "operator_apply" || reason.code === "INIT")
+      .slice(-APPLIED_LIMIT);
+    for (const [index, entry] of retained.slice(0, -HISTORY_LIMIT).entries()) {
+      const isLastWithKey = entry.hostKeys.some(
+        (key) => retained[index + 1]?.hostKeys.includes(key) !== true,
+      );
+      if (!isLastWithKey && !applied.includes(entry)) dropped.push(entry);
+    }
     this.#entries = retained.filter((entry) => !dropped.includes(entry));
     for (const entry of dropped) {
       try {

@@ -125,12 +125,12 @@ describe("the revision store", () => {
       await store.write({ ...revision(term, 1), text: revision(term, 1).text });
     expect(store.history(100).map(({ ref }) => ref.term)).toEqual([5, 1, 0]);
     for (let version = 2; version <= HISTORY_LIMIT + 20; version++) await store.write(revision(6, version));
-    expect(store.history(1000)).toHaveLength(HISTORY_LIMIT);
-    expect(readdirSync(join(config, "history"))).toHaveLength(HISTORY_LIMIT);
+    expect(store.history(1000)).toHaveLength(HISTORY_LIMIT + 1);
+    expect(readdirSync(join(config, "history"))).toHaveLength(HISTORY_LIMIT + 1);
     expect(store.history(1)[0]?.ref.version).toBe(HISTORY_LIMIT + 20);
     expect(store.hasDigest(revision(6, 150).ref.digest)).toBe(true);
     expect(store.hasDigest(revision(6, 3).ref.digest)).toBe(false);
-    expect((await open()).store.history(1000)).toHaveLength(HISTORY_LIMIT);
+    expect((await open()).store.history(1000)).toHaveLength(HISTORY_LIMIT + 1);
   });
 
   it("retains the last revision with a revoked key beyond that limit", async () => {
@@ -141,8 +141,22 @@ describe("the revision store", () => {
     for (const version of [2, 3]) await store.write(withKey(version));
     for (let version = 4; version <= HISTORY_LIMIT + 9; version++)
       await store.write(revision(1, version, `host_key: ${key}`));
-    expect(store.history(1000)).toHaveLength(HISTORY_LIMIT + 1);
+    expect(store.history(1000)).toHaveLength(HISTORY_LIMIT + 2);
     expect((await open()).store.digestsWith(key)).toEqual([withKey(3).ref.digest]);
+  });
+
+  it("retains the first version and the last applied files beyond that limit", async () => {
+    initialise();
+    const { store } = await open();
+    await store.write(revision(1, 2));
+    await store.write({ ...revision(1, 3), reason: { code: "operator_apply", message: "Applied." } });
+    for (let version = 4; version <= HISTORY_LIMIT + 9; version++) await store.write(revision(1, version));
+    expect(
+      store
+        .history(1000)
+        .slice(-3)
+        .map(({ ref }) => ref.version),
+    ).toEqual([10, 3, 1]);
   });
 
   it("reports whether a failed write may still be on disk", async () => {

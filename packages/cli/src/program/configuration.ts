@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { wholeNumber } from "../argument-types.ts";
-import { applyFile } from "../commands/config/change.ts";
+import { applyFile } from "../commands/config/replace.ts";
 import { checkFile, showConfiguration, showHistory } from "../commands/config/show.ts";
 import { restoreVersion } from "../commands/config/restore-version.ts";
 import { setKeys } from "../commands/config/set.ts";
@@ -27,14 +27,20 @@ export function addConfig(program: Command, output: NamingOutput, setAction: Set
   setAction(log, (options) => showHistory(options, log.opts<{ limit: number }>().limit));
   const apply = withNodeOptions(config.command("apply"), "act")
     .description("put a file in force, on all nodes")
-    .argument("<file>");
-  setAction(apply, (options) => applyFile(options, apply.args[0] ?? "", output));
+    .argument("<file>")
+    .option("--dry-run", "show what would be changed, and change nothing")
+    .option("--force", "also undo what other commands have changed since the file was copied");
+  setAction(apply, (options) => applyFile({ ...options, ...apply.opts() }, apply.args[0] ?? "", output));
   const setting = withNodeOptions(config.command("set"), "act")
     .description("set keys of the section machines, on all nodes")
     .argument("<key=value...>", 'such as machines.ready_after=20s; the value "default" removes the key');
   setAction(setting, (options) => setKeys(options, setting.args));
   const restore = withNodeOptions(config.command("restore"), "act")
     .description("put an earlier version in force again")
-    .argument("<version>", "its number or the start of its digest, from `quorate config log`");
-  setAction(restore, (options) => restoreVersion(options, restore.args[0] ?? ""));
+    .argument("<version>", "its number or the start of its digest, from `quorate config log`")
+    .option("--dry-run", "show what would be changed, and change nothing")
+    .option("--force", "also undo what commands have changed after the next change");
+  setAction(restore, (options) =>
+    restoreVersion({ ...options, ...restore.opts() }, restore.args[0] ?? "", output),
+  );
 }

@@ -1,20 +1,15 @@
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import {
   ASK_LIMIT_MS,
   findNode,
-  loadConfiguration,
   localTime,
   locateNode,
   openBus,
   parseConfiguration,
   type NodeDirs,
-  refuseDangerous,
   wasKeyListed,
 } from "@quorate/queries";
 import {
-  type ClusterConfig,
   type ConfigRef,
   issuedBy,
   type NodeId,
@@ -31,12 +26,11 @@ import {
   withHostKeysOf,
 } from "@quorate/corosync-conf";
 import { type Bus, issuer } from "@quorate/runtime";
-import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { retryTransient } from "../../retry.ts";
 import { requireVmRules } from "../rules/feature.ts";
 import { requireFeatures } from "./require-features.ts";
-import { applicable, type Configuration, refuseRevokedKeys, type Replacement } from "./revocations.ts";
+import { refuseRevokedKeys } from "./revocations.ts";
 
 const STATUS_LIMIT_MS = 1000;
 /** A commit takes a few round trips. It takes longer only during an election. */
@@ -122,6 +116,8 @@ export interface ChangeOptions {
    * are.
    */
   readonly replacesFile?: boolean;
+  /** Makes this node's checks, and proposes nothing. */
+  readonly dryRun?: boolean;
 }
 
 /** Proposes a change to the committed configuration and waits until it is committed. */
@@ -129,7 +125,7 @@ export async function propose(
   paths: NodeDirs,
   reason: Reason,
   edit: Edit,
-  { changesKeys = false, keepsRules = false, replacesFile = false }: ChangeOptions = {},
+  { changesKeys = false, keepsRules = false, replacesFile = false, dryRun = false }: ChangeOptions = {},
 ): Promise<Committed> {
   return withBus(paths, async (bus, { nodeId }) => {
     const change = async () => {
@@ -141,6 +137,10 @@ export async function propose(
       if (replacesFile)
         await refuseRevokedKeys(after, before, (key) => wasKeyListed(bus, nodeId, before, key));
       await requireFeatures(bus, before, after);
+      if (dryRun) {
+        const changed = text !== nextText(running, base.version + 1, ({ document }) => document, true);
+        return { json: { ref: base, changed }, text: "Nothing was done (--dry-run).\n" };
+      }
       const proposal = { base, text, reason: issuedBy(reason, issuer()) };
       const answer = await bus.request("config-distributor", "propose", nodeId, proposal, PROPOSE_LIMIT_MS);
       return committedResult(base, answer.ref, reason);
@@ -170,68 +170,6 @@ function committedResult(base: ConfigRef, ref: ConfigRef, reason: Reason): Commi
     json: { ref, changed: true, reason },
     text: `${reason.message} Committed as version ${ref.version} (term ${ref.term}).\n`,
   };
-}
-
-export async function applyFile(paths: NodeDirs, file: string, output: NamingOutput): Promise<CommandResult> {
-  const { config, document, warnings } = loadConfiguration(file);
-  // Warnings cite the user's file.
-  output.keep(warnings);
-  refuseDangerous(config, file);
-  const reason: Reason = { code: "operator_apply", message: `The operator applied ${file}.` };
-  const replace = ({ config: running }: Configuration) => {
-    refuseDeadInterface(running, config);
-    const applied = applicable({ config, document }, running);
-    return { document: applied.document, warnings: [...warnings, ...applied.warnings] };
-  };
-  return proposeFile(paths, reason, replace);
-}
-
-/** Replaces the whole configuration, and prints the replacement's warnings before the result. */
-export async function proposeFile(
-  paths: NodeDirs,
-  reason: Reason,
-  replace: (running: Configuration) => Replacement,
-): Promise<CommandResult> {
-  let warnings: readonly string[] = [];
-  const edit: Edit = (current) => {
-    const replacement = replace(parseConfiguration(current.text, "running.conf"));
-    warnings = replacement.warnings;
-    return replacement.document;
-  };
-  const { json, text } = await propose(paths, reason, edit, { replacesFile: true });
-  return {
-    json: { ...json, warnings },
-    text: `${warnings.map((line) => `${line}\n`).join("")}${text}`,
-  };
-}
-
-/**
- * Throws QuorateError UNSAFE if the cluster address would move to an interface that is unusable on this host. If no
- * host has that interface, the address is unreachable until the file is corrected. Other hosts are not checked, because
- * a mistyped name is wrong here too.
- */
-function refuseDeadInterface(before: ClusterConfig, after: ClusterConfig): void {
-  for (const { device } of after.clusterIps) {
-    if (before.clusterIps.some((known) => known.device === device)) continue;
-    const problem = interfaceProblem(device);
-    if (problem === null) continue;
-    throw new QuorateError(
-      "UNSAFE",
-      `The cluster address would be on ${device}, which ${problem} on this host, so nobody could reach it.`,
-      `Correct CloudIpDev, or set ${device} up on every host first. If only this host lacks it, apply the file on another.`,
-    );
-  }
-}
-
-function interfaceProblem(device: string): string | null {
-  const directory = join("/sys/class/net", device);
-  if (!existsSync(directory)) return "does not exist";
-  try {
-    return readFileSync(join(directory, "carrier"), "utf8").trim() === "1" ? null : "has no link";
-  } catch {
-    // The kernel lets `carrier` be read only while the interface is up.
-    return "is down";
-  }
 }
 
 export async function changePrio(paths: NodeDirs, wanted: string, prio: number): Promise<CommandResult> {

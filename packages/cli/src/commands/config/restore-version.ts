@@ -1,22 +1,26 @@
 import {
   locateNode,
   parseConfiguration,
-  type NodeDirs,
   readVersions,
   type VersionLine,
   versionList,
   versionText,
 } from "@quorate/queries";
 import { QuorateError } from "@quorate/contracts";
+import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
-import { proposeFile } from "./change.ts";
+import { replaceConfiguration, type ReplaceOptions } from "./replace.ts";
 import { restorable } from "./revocations.ts";
 
 const ALL_VERSIONS = 1000;
 
 /** Commits the content of an earlier revision as the next one. Throws QuorateError NOTHING_KNOWN. */
-export async function restoreVersion(paths: NodeDirs, wanted: string): Promise<CommandResult> {
-  const { stateDir } = locateNode(paths);
+export async function restoreVersion(
+  options: ReplaceOptions,
+  wanted: string,
+  output: NamingOutput,
+): Promise<CommandResult> {
+  const { stateDir } = locateNode(options);
   const { ref, doubt } = findVersion(versionList(readVersions(stateDir, ALL_VERSIONS)), wanted);
   const text = versionText(stateDir, ref.digest);
   if (text === null || doubt === "never committed") {
@@ -29,8 +33,14 @@ export async function restoreVersion(paths: NodeDirs, wanted: string): Promise<C
     );
   }
   const message = `The operator restored version ${ref.version} (${ref.digest.slice(0, 12)}).`;
-  const earlier = parseConfiguration(text, `version ${ref.version}`);
-  return proposeFile(paths, { code: "operator_restore", message }, (running) => restorable(earlier, running));
+  const name = `version ${ref.version}`;
+  const earlier = parseConfiguration(text, name);
+  const reason = { code: "operator_restore", message } as const;
+  return replaceConfiguration(
+    options,
+    { kind: "restore", name, reason, replace: (running) => restorable(earlier, running) },
+    output,
+  );
 }
 
 /**
