@@ -115,6 +115,8 @@ export const VmsConfigSchema = z.object({
   /** The overcommit limit: 150 lets VMs use one and a half times a host's memory. */
   memoryPercent: z.int().min(1),
   vcpuPercent: z.int().min(1),
+  /** The configuration does not set `vcpu_percent`, so that is no limit, and only weighs vCPUs against memory. */
+  vcpusOnlyRank: z.literal(true).optional(),
   /** The maximum number of VMs on one host, or null for no limit. */
   maximumPerNode: z.int().min(1).nullable(),
   /** The maximum number of concurrent live migrations per host, incoming and outgoing together. */

@@ -97,7 +97,7 @@ export {
   type VmQuorumStatus,
 } from "./master/state.ts";
 export { destinationOf, migrationOf, restartOf } from "./master/vm-state.ts";
-export { FIRST_PLACEMENT, isGivenUp, runsHandedBack, samePlacement } from "./placement.ts";
+export { FIRST_PLACEMENT, isGivenUp, runningSize, runsHandedBack, samePlacement } from "./placement.ts";
 export { type Arrival, planArrival } from "./planner/plan-arrival.ts";
 export { planCutOff } from "./planner/plan-cut-off.ts";
 export { planWithout } from "./planner/plan-without.ts";
@@ -179,3 +179,4 @@ export {
 } from "./domains/start-answers.ts";
 export { objectionToToolStart, TOOL_START_WAIT_US } from "./agent/tool-starts.ts";
 export { type DiskFile, lowSpaceOf } from "./storage-space.ts";
+export { type HostUse, ownUseMib, nextHostUse } from "./host-use.ts";

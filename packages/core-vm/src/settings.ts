@@ -56,6 +56,7 @@ export function relocatorConfigOf(settings: VmsSettings, bootedAtUs: number): Re
     policy: {
       memoryPercent: vmsConfig.memoryPercent,
       vcpuPercent: vmsConfig.vcpuPercent,
+      vcpusOnlyRank: vmsConfig.vcpusOnlyRank,
       maximumPerNode: vmsConfig.maximumPerNode,
       liveMovesPerNode: vmsConfig.liveMovesPerNode,
       together: vmsConfig.together,

@@ -243,7 +243,7 @@ describe("a VM host", () => {
     bench.held.clear();
     bench.run(50_000);
     expect(reportsNone()).toBe(true);
-    expect(bench.reports.at(-1)?.records[0]?.released).toEqual({ to: null });
+    expect(bench.reports.at(-1)?.records[0]?.released).toMatchObject({ to: null });
   });
 
   it("does not adopt an instance that was started outside Quorate after a release, and destroys it only on an order", () => {
@@ -251,7 +251,7 @@ describe("a VM host", () => {
     bench.copies = [];
     bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
     bench.run(400_000);
-    expect(bench.state.vms["a"]?.saved?.released).toEqual({ to: null });
+    expect(bench.state.vms["a"]?.saved?.released).toMatchObject({ to: null });
     bench.done = [];
     bench.copies = [{ vm: "a", state: "running" }];
     bench.input({ kind: "changed" });

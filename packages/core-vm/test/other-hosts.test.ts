@@ -40,7 +40,7 @@ describe("a VM has no other host", () => {
     [{ hypervisorSilent: true }, "available"],
   ])("when all others report %o, as the forecast also shows", (change, objection) => {
     const master = beside(change, change);
-    expect(stuck(master)).toEqual([{ vms: ["a"], why: mentioning("nodes 1, 3", objection) }]);
+    expect(stuck(master)).toMatchObject([{ vms: ["a"], why: mentioning("nodes 1, 3", objection) }]);
     expect(planWithout(master.state, [2], master.nowUs).left).toMatchObject([{ vm: "a" }]);
     expect(stuck(beside(change, {}))).toEqual([]);
   });

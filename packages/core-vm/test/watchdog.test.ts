@@ -277,7 +277,7 @@ describe("a VM whose host has lost its watchdog", () => {
     lose(bench);
     bench.run(10_000_000);
     expect(bench.kinds()).not.toContain("start-copy");
-    expect(saved(bench)?.released).toEqual({ to: null });
+    expect(saved(bench)?.released).toMatchObject({ to: null });
   });
 
   it("keeps running when the watchdog can be adopted again at once", () => {

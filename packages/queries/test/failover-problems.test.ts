@@ -48,3 +48,13 @@ it.each([
 ])("reports a VM without another host only for lack of room: %s", (why, count) => {
   expect(endedFailovers(cluster({}, { noOtherHost: [{ why, vms: ["web"] }] }))).toHaveLength(count);
 });
+
+it("gives the master's figures and remedy for a lack of memory", () => {
+  const [why, remedy] = [
+    "node 4: not enough memory (2 MiB needed, 1 MiB free: 3 less 2 for VMs)",
+    "Make room",
+  ];
+  expect(endedFailovers(cluster({}, { noOtherHost: [{ why, remedy, vms: ["web"] }] }))).toMatchObject([
+    { message: expect.stringContaining(why), facts: { remedy: expect.stringMatching(/^Make room\. See/) } },
+  ]);
+});

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { fullDiskCases } from "../src/generators/full-disks.ts";
 import { leaseGrace } from "../src/generators/lease-grace.ts";
 import { migrations } from "../src/generators/migrations.ts";
 import { ringZero } from "../src/generators/ring-zero.ts";
@@ -52,12 +53,15 @@ describe("virtual machines in the simulated world", () => {
     },
   );
 
-  it.each([...leaseGrace, ...ringZero, ...migrations])("$name: $about", async ({ name }) => {
-    const nodes = ["grace-unlisted", "grace-downgraded"].includes(name) ? 5 : 3;
-    const { violations, schedule } = await runSeed({ seed: 1, generator: name, nodes });
-    expect(violations).toEqual([]);
-    expect(schedule.actions.length).toBeGreaterThan(5);
-  });
+  it.each([...leaseGrace, ...ringZero, ...fullDiskCases, ...migrations])(
+    "$name: $about",
+    async ({ name }) => {
+      const nodes = ["grace-unlisted", "grace-downgraded"].includes(name) ? 5 : 3;
+      const { violations, schedule } = await runSeed({ seed: 1, generator: name, nodes });
+      expect(violations).toEqual([]);
+      expect(schedule.actions.length).toBeGreaterThan(5);
+    },
+  );
 
   it.each([
     "nfs-return",

@@ -163,8 +163,12 @@ export const VmReportSchema = z.object({
   marks: z.array(UnprotectedMarkSchema).optional(),
   /** This incarnation found its records damaged, so the host may have owned VMs that the report does not list. */
   recordsLost: z.boolean().optional(),
+  /** Nothing is left of these VMs under the placement in their record, but the disk does not take that release (ADR 108). */
+  unsavedReleases: z.array(VmIdSchema).optional(),
   failures: z.array(InstanceFailureSchema),
   memoryMib: z.int().min(0),
+  /** The part of `memoryMib` that the host uses itself, without guests and caches. 1.1.0 does not report it. */
+  hostUseMib: z.int().min(0).optional(),
   vcpus: z.int().min(0),
   /** Names of storages that this host cannot reach. */
   storageGone: z.array(z.string()),

@@ -45,6 +45,9 @@ export type ViewName = z.infer<typeof ViewNameSchema>;
 export const VmMoveSchema = z.enum(["live", "restart", "live-or-restart"]);
 export type VmMove = z.infer<typeof VmMoveSchema>;
 
+/** The upper limit of `machines.memory_percent`. */
+export const MEMORY_PERCENT_MAXIMUM = 1000;
+
 /** The upper limit of `machines.relocate_after`, and of a VM's own value: one day. */
 export const RELOCATE_AFTER_MAXIMUM_MS = 86_400_000;
 
@@ -202,6 +205,8 @@ export const VmRecordSchema = z.object({
     .object({
       to: PlacementNameSchema.nullable(),
       ranWith: z.string().optional(),
+      /** The most memory that the host's managed VMs had together while this one ran there. 1.1.0 drops it. */
+      ranWithMib: z.int().min(0).optional(),
       removed: z.array(z.string()).optional(),
     })
     .nullable(),

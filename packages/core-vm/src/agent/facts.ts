@@ -115,6 +115,10 @@ export interface VmFacts {
   mark?: VmRecord["moved"];
   /** The placement to which a live migration took the VM, until the source has been released and removed. */
   movedTo: PlacementName | null;
+  /** The placement that is reported as over, although its release could not be saved. */
+  releasedUnsaved?: PlacementName;
+  /** What the record's next release gets as `ranWithMib`. */
+  ranWithMib?: number | undefined;
   /** Only `starts_per_node` holds the start back. */
   isQueued?: boolean;
   /** Set while the instance has a guest with a probe or a `ready_after`. */

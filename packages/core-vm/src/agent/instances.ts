@@ -28,6 +28,7 @@ import {
   noteReturns,
   orderWhileLeaving,
 } from "./host-stop.ts";
+import { noteHostMemory } from "./host-memory.ts";
 import { beginMigration, cancelKey, cancelMigration, giveUpStalled, planAnnouncement } from "./migration.ts";
 import { ageMark, noteMark } from "./move-mark.ts";
 import { planProtection } from "./protection.ts";
@@ -43,6 +44,7 @@ import { withdrawToolStart } from "./tool-starts.ts";
 import { guardOf, isGuarded, isWatchdogLost } from "./watchdog.ts";
 import { orderInterruption } from "./interrupt.ts";
 import { isNameTaken, mayRunUnplaced, reviewUnmanaged } from "./unmanaged.ts";
+import { noteUnsavedRelease } from "./unsaved-release.ts";
 import { activeVms } from "./idle.ts";
 
 /** Compares each VM's order with its instance, and orders the steps that are missing. */
@@ -52,6 +54,7 @@ export function planInstances(context: VmContext): void {
   // No instance is touched before this incarnation has inspected which ones exist.
   const all = state.instancesSeenAtUs === null ? [] : activeVms(state);
   const mayStart = vmsThatMayStart(context);
+  noteHostMemory(all);
   for (const facts of all) {
     if (facts.isQueued === true) facts.isQueued = false;
     watchBackup(context, facts);
@@ -74,6 +77,7 @@ export function planInstances(context: VmContext): void {
     if (hasNone && facts.wasFoundOpen && discardLeftovers(context, facts)) facts.wasFoundOpen = false;
     releaseWhatIsOver(context, facts);
     withdrawToolStart(context, facts);
+    noteUnsavedRelease(context, facts);
   }
   planJoin(context);
   noteReturns(context);

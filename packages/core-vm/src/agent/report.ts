@@ -18,6 +18,7 @@ import { isGated, samePlacement } from "../placement.ts";
 import { repeatUs, hasFailed, isEmpty, sortedKeys, waitsUntil, wakeAt } from "@quorate/core-step";
 import { migrationReport } from "./migration.ts";
 import { hasDisputedDomain, isNameTaken, mayRunUnplaced, unmanagedReports } from "./unmanaged.ts";
+import { isReleasedUnsaved } from "./unsaved-release.ts";
 import { activeVms } from "./idle.ts";
 
 const SILENT_AFTER_US = 3_000_000;
@@ -50,6 +51,7 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
   const toolStarts = all.flatMap(({ vm, toolStart }) =>
     toolStart === undefined ? [] : { vm, ...toolStart },
   );
+  const unsavedReleases = all.filter(isReleasedUnsaved).map(({ vm }) => vm);
   return {
     node: state.config.node,
     incarnation: state.incarnation,
@@ -58,6 +60,7 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
     copies: [...instances, ...unmanagedReports(state)].sort((left, right) => (left.vm < right.vm ? -1 : 1)),
     records: state.savedRecords,
     ...(state.savedMarks.length === 0 ? {} : { marks: [...state.savedMarks] }),
+    ...(unsavedReleases.length > 0 && { unsavedReleases }),
     failures: all.map(({ failure }) => failure).filter((failure) => failure !== null),
     memoryMib: state.config.memoryMib,
     vcpus: state.config.vcpus,
@@ -86,7 +89,7 @@ function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | 
   if (instance === null) {
     if (mayRunUnplaced(state, vm)) return null;
     // An earlier incarnation may have prepared the storage for a live migration, and that client still reaches the server.
-    if (saved === null || saved.released !== null)
+    if (saved === null || saved.released !== null || isReleasedUnsaved(facts))
       return facts.wasFoundOpen ? { vm, state: "ended", placement: null, confirmed: false, wasOut } : null;
     const { placement } = saved;
     // The instance is gone, but its writes may still be in transit, or the release is not yet on disk.

@@ -121,7 +121,12 @@ export function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
   const ranWith = record.started?.arrivedWith ?? record.started?.definition ?? record.definition;
   const removed = record.started?.removed;
   const isChanged = facts.movedTo !== null && ranWith !== record.definition;
-  const released = { to: facts.movedTo, ...(isChanged ? { ranWith, ...(removed && { removed }) } : {}) };
+  const { ranWithMib } = facts;
+  const released = {
+    to: facts.movedTo,
+    ...(isChanged ? { ranWith, ...(removed && { removed }) } : {}),
+    ...(facts.movedTo === null && ranWithMib !== undefined && { ranWithMib }),
+  };
   facts.record = { ...record, ...releasedMark(facts), started: null, released };
   if (facts.instance === null) facts.movedTo = null;
   facts.confirmed = null;

@@ -17,6 +17,7 @@ import {
   waitsForUnreadDisks,
 } from "./disk-holds.ts";
 import { hugepagesOf, lacksOf, planWithFallback, withoutLacks } from "./requirements.ts";
+import { limitMib } from "../planner/memory.ts";
 import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "../planner/planner.ts";
 import { waitsForReadmissionBlock } from "./readmission-block.ts";
 import { waitForHost } from "./relocate-after.ts";
@@ -206,6 +207,7 @@ export function candidateNodes(context: RelocatorContext): PlanNode[] {
         node,
         memoryMib: report.memoryMib,
         unmanagedMib: unmanagedMemoryMib(report, isOwnedThere),
+        hostUseMib: report.hostUseMib,
         vcpus: report.vcpus,
         ...(hugepages === undefined ? {} : { hugepages }),
       },
@@ -283,7 +285,8 @@ export function planVmOf(
     vcpus: size.vcpus,
     prio: record.prio,
     at: null,
-    lastHost: newest.node,
+    // A VM that still has its host is planned for others, and has no claim to this one once it has left.
+    ...(entry.state.owner === null && lastRunOf(context, newest)),
     only: only.length === nodes.length ? null : only,
     unwell: (context.quorumStatus.unwell ?? []).map(({ node }) => node),
     preferred:
@@ -302,8 +305,21 @@ export function planVmOf(
     : vm;
 }
 
+export function lastRunOf(
+  context: RelocatorContext,
+  { node, record }: StoredRecord,
+): Pick<PlanVm, "lastHost" | "ranWithMib"> {
+  // 1.1.0 has not noted the figure. Its VMs keep the limit under which they were started.
+  const hostMib = reportOf(context, node)?.memoryMib ?? 0;
+  const earlierMib =
+    record.placement.term === 0 ? undefined : limitMib(hostMib, context.state.config.policy.memoryPercent);
+  return { lastHost: node, ranWithMib: record.released?.ranWithMib ?? earlierMib };
+}
+
 /** Whether the host's disk takes no writes, so that it can store neither a claim nor a release. */
-export function lacksDisk({ quorumStatus }: RelocatorContext, node: NodeId | null): boolean {
+export function lacksDisk({ quorumStatus, state }: RelocatorContext, node: NodeId | null): boolean {
+  // A nearly full disk may still take the quorum-evaluator's small probe.
+  if (node !== null && state.cluster.reports[node]?.unsavedReleases !== undefined) return true;
   return quorumStatus.unwell?.some((host) => host.node === node && !host.writes) === true;
 }
 

@@ -1,10 +1,11 @@
 /** A VM that works is shut down for a restart only if it could start again. */
 import { type PlacementName, quotedForShell, type VmId } from "@quorate/contracts";
+import { guestMemoryMib } from "../agent/host-memory.ts";
 import { samePlacement } from "../placement.ts";
 import type { PlanVm } from "../planner/planner.ts";
 import { isRunning } from "./move-targets.ts";
-import { lacksDisk, needsPlace, planFor, planVmOf } from "./place.ts";
-import { isLeaving, managedVms, newestRecord, possibleHolders } from "./queries.ts";
+import { lacksDisk, lastRunOf, needsPlace, planFor, planVmOf } from "./place.ts";
+import { isLeaving, managedVms, newestRecord, possibleHolders, reportOf } from "./queries.ts";
 import { entryNamed, unreadyDependencies } from "./readiness.ts";
 import { isIn, type OwnedEntry, type RelocatorContext } from "./state.ts";
 
@@ -49,6 +50,10 @@ export function whyNoStart(
 ): string | null {
   const newest = newestRecord(context, entry.vm);
   if (newest === null) return null;
-  const reason = planFor(context, [planVmOf(context, entry, newest, true), ...waiting]).left.get(entry.vm);
+  const vm = { ...planVmOf(context, entry, newest, true), ...lastRunOf(context, newest) };
+  // The release will note at least the memory that the host's VMs have now.
+  const report = reportOf(context, entry.state.owner);
+  if (report?.features?.includes("safe-defaults") === true) vm.ranWithMib = guestMemoryMib(report.records);
+  const reason = planFor(context, [vm, ...waiting]).left.get(entry.vm);
   return reason === undefined ? null : `it could not be started again (${reason.message.replace(/\.$/, "")})`;
 }

@@ -1,6 +1,7 @@
 /** The hosts' loads and the VMs' rules: whether a VM may be on a host, and how well it is placed there. */
 import { type NodeId, type Reason, rulesOf, type VmId } from "@quorate/contracts";
 import type { PlanNode, PlanPolicy, PlanVm } from "./inputs.ts";
+import { hasMemoryFor, hasRunOn, limitMib, memoryFigures, memoryRemedy } from "./memory.ts";
 
 interface Load {
   node: PlanNode;
@@ -26,6 +27,16 @@ type Membership = Record<(typeof GROUP_KINDS)[number], Group[]>;
 export type RuleCost = readonly [strict: number, softApart: number, prefer: number, softTogether: number];
 
 const NO_COST: RuleCost = [0, 0, 0, 0];
+
+/** `CapacityModel` adds the figures only for people, because a search meets this objection very often. */
+const NO_MEMORY = "not enough memory";
+
+/** Why no host takes a VM. */
+export interface Refusal {
+  readonly objections: ReadonlyMap<NodeId, string>;
+  /** Set if a host lacks only memory. */
+  readonly remedy: string | undefined;
+}
 
 export function compareCosts(left: RuleCost, right: RuleCost): number {
   return left[0] - right[0] || left[1] - right[1] || left[2] - right[2] || left[3] - right[3];
@@ -209,17 +220,19 @@ export class CapacityModel {
 
   /** Whether the free capacity of all hosts together is enough for these VMs. If not, no arrangement holds them. */
   mayHold(vms: readonly PlanVm[]): boolean {
-    const { memoryPercent, vcpuPercent, maximumPerNode, blocked } = this.policy;
+    const { memoryPercent, vcpuPercent, vcpusOnlyRank, maximumPerNode, blocked } = this.policy;
+    const returning = vms.filter(({ ranWithMib }) => ranWithMib !== undefined);
     const free = { memory: 0, vcpus: 0, count: 0 };
     for (const { node, memoryMib, vcpus, count } of this.#living()) {
       if (blocked.includes(node.node)) continue;
-      free.memory += Math.max(0, node.memoryMib * memoryPercent - memoryMib * 100);
+      const earlierMib = returning.map((vm) => (hasRunOn(vm, node) ? (vm.ranWithMib ?? 0) : 0));
+      free.memory += Math.max(memoryMib, limitMib(node.memoryMib, memoryPercent), ...earlierMib) - memoryMib;
       free.vcpus += Math.max(0, node.vcpus * vcpuPercent - vcpus * 100);
       free.count += Math.max(0, (maximumPerNode ?? Infinity) - count);
     }
-    for (const { memoryMib, vcpus } of vms) {
-      free.memory -= memoryMib * 100;
-      free.vcpus -= vcpus * 100;
+    for (const { memoryMib, vcpus, ranWithMib } of vms) {
+      free.memory -= memoryMib;
+      if (vcpusOnlyRank !== true && ranWithMib === undefined) free.vcpus -= vcpus * 100;
     }
     return free.memory >= 0 && free.vcpus >= 0 && free.count >= vms.length;
   }
@@ -227,7 +240,11 @@ export class CapacityModel {
   /** Returns why the VM may not go to this host, or null if it may. */
   objectionAt(vm: PlanVm, node: NodeId): string | null {
     const load = this.#loads.get(node);
-    return load === undefined ? "not available" : this.#objection(vm, load);
+    if (load === undefined) return "not available";
+    const objection = this.#objection(vm, load);
+    if (objection !== NO_MEMORY) return objection;
+    const { objections, remedy } = this.#refusal(vm, [load]);
+    return `${objections.get(node)}. ${remedy}`;
   }
 
   #objection(vm: PlanVm, load: Load): string | null {
@@ -237,45 +254,56 @@ export class CapacityModel {
     if (isOutsideHosts(policy, vm.vm, node)) return "excluded by its rule `hosts`";
     if (vm.only !== null && !vm.only.includes(node)) return "not allowed there";
     if (policy.blocked.includes(node)) return "drained";
+    if (load.node.memoryMib === 0) return "its libvirt has not answered";
     const lack = lackAt(vm, node);
     if (lack !== undefined) return `lacks ${lack}`;
     const pool = exhaustedPool(vm, load);
     if (pool !== undefined) return `not enough ${pool}`;
     if (policy.maximumPerNode !== null && load.count >= policy.maximumPerNode)
       return "has its maximum number of VMs";
-    const freeMib = (load.node.memoryMib * policy.memoryPercent) / 100 - load.memoryMib;
-    if (vm.memoryMib > freeMib) return "not enough memory";
-    if (vm.lastHost !== node && vm.memoryMib > freeMib - (load.node.unmanagedMib ?? 0))
-      return "not enough memory beside its unmanaged VMs";
-    if ((load.vcpus + vm.vcpus) * 100 > load.node.vcpus * policy.vcpuPercent) return "not enough vCPUs";
+    const limitsVcpus = policy.vcpusOnlyRank !== true && !hasRunOn(vm, load.node);
+    if (limitsVcpus && (load.vcpus + vm.vcpus) * 100 > load.node.vcpus * policy.vcpuPercent)
+      return "not enough vCPUs";
+    // Memory comes last, so that its remedy is offered only where nothing else is in the way.
+    return (
+      this.#groupObjection(vm, node) ?? (hasMemoryFor(vm, load, policy.memoryPercent) ? null : NO_MEMORY)
+    );
+  }
+
+  #groupObjection(vm: PlanVm, node: NodeId): string | null {
     const membership = this.#memberships.get(vm.vm);
     if (membership === undefined || vm.ignoresGroupsOn === node) return null;
     if (this.#membersOff(vm.vm, node, membership.together) > 0) return "must run with its group";
     return this.#membersOn(vm.vm, node, membership.apart) > 0 ? "must be kept apart" : null;
   }
 
-  /** Returns the objection of every host except `host`, or null if the VM fits on one of them. */
-  objectionsBut(vm: PlanVm, host: NodeId): Map<NodeId, string> | null {
+  #refusal(vm: PlanVm, loads: readonly Load[]): Refusal {
     const objections = new Map<NodeId, string>();
-    for (const [node, load] of this.#loads) {
-      if (node === host) continue;
-      const objection = this.#objection(vm, load);
-      if (objection === null) return null;
-      objections.set(node, objection);
+    const short: Load[] = [];
+    for (const load of loads) {
+      const objection = this.#objection(vm, load) ?? "fits";
+      if (objection === NO_MEMORY) short.push(load);
+      const figures =
+        objection === NO_MEMORY ? ` (${memoryFigures(vm, load, this.policy.memoryPercent)})` : "";
+      objections.set(load.node.node, objection + figures);
     }
-    return objections;
+    return { objections, remedy: short.length === 0 ? undefined : memoryRemedy(vm, short) };
+  }
+
+  /** Returns why every host except `host` refuses the VM, or null if it fits on one of them. */
+  refusalBut(vm: PlanVm, host: NodeId): Refusal | null {
+    const others = [...this.#loads.values()].filter(({ node }) => node.node !== host);
+    return others.some((load) => this.#objection(vm, load) === null) ? null : this.#refusal(vm, others);
   }
 
   whyNot(vm: PlanVm): Reason {
-    const objections = this.#living().map(
-      (load) => `node ${load.node.node}: ${this.#objection(vm, load) ?? "fits"}`,
-    );
+    const { objections, remedy } = this.#refusal(vm, this.#living());
+    const hosts = [...objections].map(([node, objection]) => `node ${node}: ${objection}`);
     // A move to a named host considers only that one.
-    const where = objections.length === 1 ? "does not fit on" : "fits on no host:";
-    const message =
-      objections.length === 0
-        ? `No host can take ${vm.vm} now.`
-        : `${vm.vm} ${where} ${objections.join(", ")}.`;
+    const where = hosts.length === 1 ? "does not fit on" : "fits on no host:";
+    const why =
+      hosts.length === 0 ? `No host can take ${vm.vm} now.` : `${vm.vm} ${where} ${hosts.join(", ")}.`;
+    const message = remedy === undefined ? why : `${why} ${remedy}.`;
     return { code: "VM_NO_ROOM", message, facts: { vm: vm.vm, memoryMib: vm.memoryMib, vcpus: vm.vcpus } };
   }
 }

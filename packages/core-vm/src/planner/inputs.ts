@@ -7,6 +7,8 @@ export interface PlanNode {
   vcpus: number;
   /** The memory of the VMs that run there without Quorate. */
   unmanagedMib?: number;
+  /** The memory that the host uses itself. It refuses VMs, but ranks no hosts, because it is measured. */
+  hostUseMib?: number | undefined;
   /** The free KiB of each pool of hugepages. A pool that is not listed sets no limit. */
   hugepages?: Readonly<Record<string, number>>;
 }
@@ -36,6 +38,8 @@ export interface PlanVm {
   preferred?: NodeId | undefined;
   /** The host that it last ran on, or was defined on. libvirt would start it there, so unmanaged VMs do not prevent that. */
   lastHost?: NodeId;
+  /** If it has run on `lastHost`: the memory that the VMs there may have together, whatever the limits are. */
+  ranWithMib?: number | undefined;
   /** The host to which an operator moves the VM. Its groups do not apply there. */
   ignoresGroupsOn?: NodeId | undefined;
   /** What the VM needs and which hosts lack it. It is not placed on those. */
@@ -43,7 +47,7 @@ export interface PlanVm {
   hugepages?: HugepageNeed;
 }
 
-type Limits = "memoryPercent" | "vcpuPercent" | "maximumPerNode" | "liveMovesPerNode";
+type Limits = "memoryPercent" | "vcpuPercent" | "vcpusOnlyRank" | "maximumPerNode" | "liveMovesPerNode";
 
 type Rules = "together" | "apart" | "softTogether" | "softApart" | "rules" | "rebalance";
 
@@ -55,6 +59,7 @@ export interface PlanPolicy extends Pick<VmsConfig, Limits | Rules> {
 export const OPEN_POLICY: PlanPolicy = {
   memoryPercent: 100,
   vcpuPercent: 400,
+  vcpusOnlyRank: true,
   maximumPerNode: null,
   liveMovesPerNode: 2,
   together: [],

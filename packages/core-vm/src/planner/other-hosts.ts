@@ -22,7 +22,7 @@ export function vmsWithoutOtherHost(
   context: RelocatorContext,
   isObstacle: ObstacleTest,
   vms: VmSelection,
-): { why: string; vms: VmId[] }[] {
+): { why: string; remedy?: string; vms: VmId[] }[] {
   const selected = managedAmong(context, vms).filter(isChecked);
   if (selected.length === 0) return [];
   const [candidates, fixed] = [candidateNodes(context), fixedVms(context, [])];
@@ -40,8 +40,8 @@ export function vmsWithoutOtherHost(
       });
     const refused = objectionsWithoutOwnHost(nodes, fixed, asked, context.state.config.policy);
     return tried.flatMap((each) => {
-      const objections = refused.get(each.entry.vm);
-      return objections === undefined ? [] : { ...each, objections };
+      const refusal = refused.get(each.entry.vm);
+      return refusal === undefined ? [] : { ...each, ...refusal };
     });
   };
   // Describing every VM for every host is slow, and nearly all VMs fit on one of the emptiest.
@@ -49,11 +49,13 @@ export function vmsWithoutOtherHost(
   const found = (doubtful.length === 0 ? [] : refusedBy(candidates, doubtful)).map((each) => ({
     vm: each.entry.vm,
     why: whyText(context, hostOf(each), each.newest.record, each.objections),
+    remedy: each.remedy,
   }));
-  return [...Map.groupBy(found, ({ why }) => why)].map(([why, group]) => ({
-    why,
-    vms: group.map(({ vm }) => vm),
-  }));
+  return [...Map.groupBy(found, ({ why }) => why)].map(([why, group]) => {
+    // The remedy follows from the figures in `why`.
+    const remedy = group[0]?.remedy;
+    return { why, ...(remedy !== undefined && { remedy }), vms: group.map(({ vm }) => vm) };
+  });
 }
 
 /** A VM that is migrating has another host already. */
@@ -72,15 +74,15 @@ function emptiest(
 ): PlanNode[] {
   const usedMib = new Map<NodeId | null, number>();
   for (const { at, memoryMib } of fixed) usedMib.set(at, (usedMib.get(at) ?? 0) + memoryMib);
-  const freeMib = ({ node, memoryMib, unmanagedMib = 0 }: PlanNode) =>
-    memoryMib - unmanagedMib - (usedMib.get(node) ?? 0);
+  const freeMib = ({ node, memoryMib, unmanagedMib = 0, hostUseMib = 0 }: PlanNode) =>
+    memoryMib - unmanagedMib - hostUseMib - (usedMib.get(node) ?? 0);
   return nodes
     .filter(({ node }) => !context.state.config.policy.blocked.includes(node))
     .sort((left, right) => freeMib(right) - freeMib(left))
     .slice(0, HOSTS_TRIED_FIRST);
 }
 
-/** Formats the objections, for example `nodes 2, 4: not enough memory; node 8: drained`. */
+/** Formats the objections, for example `nodes 2, 4: not enough vCPUs; node 8: drained`. */
 function whyText(
   context: RelocatorContext,
   host: NodeId,

@@ -1,5 +1,5 @@
 import type { NodeId, Reason, VmId } from "@quorate/contracts";
-import { CapacityModel } from "./capacity.ts";
+import { CapacityModel, type Refusal } from "./capacity.ts";
 import type { PlanNode, PlanPolicy, PlanVm } from "./inputs.ts";
 
 export { OPEN_POLICY, type PlanNode, type PlanPolicy, type PlanVm } from "./inputs.ts";
@@ -108,17 +108,17 @@ export function objectionsWithoutOwnHost(
   fixed: readonly PlanVm[],
   asked: readonly { vm: PlanVm; host: NodeId }[],
   policy: PlanPolicy,
-): Map<VmId, Map<NodeId, string>> {
+): Map<VmId, Refusal> {
   const capacity = new CapacityModel(nodes, fixed, policy);
   const fixedAt = Map.groupBy(fixed, ({ at }) => at);
-  const refused = new Map<VmId, Map<NodeId, string>>();
+  const refused = new Map<VmId, Refusal>();
   for (const [host, group] of Map.groupBy(asked, (each) => each.host)) {
     const names = new Set(group.map(({ vm }) => vm.vm));
     const own = (fixedAt.get(host) ?? []).filter(({ vm }) => names.has(vm));
     for (const vm of own) capacity.remove(vm);
     for (const { vm } of group) {
-      const objections = capacity.objectionsBut(vm, host);
-      if (objections !== null) refused.set(vm.vm, objections);
+      const refusal = capacity.refusalBut(vm, host);
+      if (refusal !== null) refused.set(vm.vm, refusal);
     }
     for (const vm of own) capacity.put(vm, host);
   }

@@ -1,4 +1,5 @@
 import {
+  MEMORY_PERCENT_MAXIMUM,
   RELOCATE_AFTER_MAXIMUM_MS,
   WWID,
   DEFAULT_VERIFY_DAYS,
@@ -96,11 +97,11 @@ export const VM_KEYS: readonly ReferenceKey[] = [
   {
     section: "machines",
     key: "memory_percent",
-    type: { kind: "integer", minimum: 1, maximum: 1000 },
+    type: { kind: "integer", minimum: 1, maximum: MEMORY_PERCENT_MAXIMUM },
     use: "honoured",
     default: "100",
     description:
-      "How much of a host's memory its VMs may have together, including the unmanaged ones that run.",
+      "How much of a host's memory its VMs may have together, including the unmanaged ones that run. The host also keeps what it uses itself. A VM may exceed the limit where it last ran, as far as it did then.",
     tradeOff: "Above 100, more VMs find a place after a failure, but hosts may swap.",
   },
   {
@@ -109,7 +110,8 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     type: { kind: "integer", minimum: 1, maximum: 10_000 },
     use: "honoured",
     default: "400",
-    description: "How many virtual CPUs a host's VMs may have together, as a percentage of its processors.",
+    description:
+      "How many virtual CPUs a host's VMs may have together, as a percentage of its processors. It is a limit only if you set it, and never where a VM last ran. The default only ranks the hosts.",
   },
   {
     section: "machines",

@@ -44,6 +44,7 @@ export function readVms(
     storagePatienceMs: typed.integerOrDefault("storage_patience").value,
     memoryPercent: typed.integerOrDefault("memory_percent").value,
     vcpuPercent: typed.integerOrDefault("vcpu_percent").value,
+    ...(typed.integer("vcpu_percent") === undefined && { vcpusOnlyRank: true as const }),
     maximumPerNode,
     liveMovesPerNode: typed.integerOrDefault("live_moves_per_node").value,
     ...(bandwidth === undefined ? {} : { migrationBandwidthMibPerS: bandwidth }),

@@ -54,6 +54,10 @@ export class FakeResources implements HostResources {
     return this.full;
   }
 
+  async memoryUse(): Promise<null> {
+    return null;
+  }
+
   async spaceOf(): Promise<Map<string, FileSpace>> {
     return new Map();
   }

@@ -1,5 +1,6 @@
 import type { Requirement, Verdict } from "../offers/types.ts";
 import type { FileSpace } from "../storage/space-probe.ts";
+import type { MemoryUse } from "./host-memory.ts";
 
 /** The objects of a host's libvirt that definitions refer to by name. */
 export interface LibvirtObjects {
@@ -40,6 +41,8 @@ export interface HostResources extends LibvirtObjects {
   fullDirectory(): Promise<string | null>;
   /** Measures the file systems of these files. Omits those that could not be measured. Never throws. */
   spaceOf(paths: readonly string[]): Promise<Map<string, FileSpace>>;
+  /** Measures how the host's memory is used. Returns null if the kernel does not tell. Throws QuorateError. */
+  memoryUse(): Promise<MemoryUse | null>;
   /** Starts and ends an empty domain. Returns why libvirt refused, or null. Throws QuorateError if it does not answer. */
   testStart(): Promise<string | null>;
 }

@@ -12,6 +12,7 @@ import { type HostFacts, verdictOn } from "../offers/verdicts.ts";
 import { SpaceProbe } from "../storage/space-probe.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { readGuestFlags } from "./guest-flags.ts";
+import { readMemoryUse } from "./host-memory.ts";
 import type { HostResources } from "./host-resources.ts";
 import { virsh, type VirshOptions } from "./virsh.ts";
 import { isInContainer } from "../tools/host-mounts.ts";
@@ -66,6 +67,7 @@ export function createRealResources(context: HostContext, options: VirshOptions)
     fullDirectory: () => findFullDirectory(context),
     // A container does not see the files of its host.
     spaceOf: (paths) => space.measure(isInContainer() ? [] : paths),
+    memoryUse: () => readMemoryUse(context),
     testStart: () => testStart(context, options),
     network: (name) => find("net-dumpxml", "--network", name),
     pool: (name) => find("pool-dumpxml", "--pool", name),

@@ -14,7 +14,7 @@ interface Cause {
 const CAUSES: readonly ((line: VmLine) => Cause | null)[] = [localSnapshot, unfencedDevice, noRoom];
 
 /** The master sends its objections only as text. Any other one passes, is intended, or is a problem of its own. */
-const LACK_OF_ROOM = /: not enough [\w ]+$/;
+const LACK_OF_ROOM = /: not enough /;
 /** Such a host is not meant to take the VM, so its room does not matter. */
 const NO_TARGET = /: (excluded by its rule `hosts`|no current copy of its disks)$/;
 
@@ -57,13 +57,13 @@ function unfencedDevice(line: VmLine): Cause | null {
 }
 
 function noRoom(line: VmLine): Cause | null {
-  const { vm, wanted, noOtherHost } = line;
+  const { vm, wanted, noOtherHost, roomRemedy } = line;
   if (wanted !== "running" || relocatable(line) !== "no: no other host") return null;
   const objections = noOtherHost?.split("; ").filter((each) => !NO_TARGET.test(each)) ?? [];
   if (objections.length === 0 || !objections.every((each) => LACK_OF_ROOM.test(each))) return null;
   return {
     why: `no other host has room for it (${noOtherHost})`,
-    remedy: `Make room on another host, or give the VM less memory or fewer CPUs. See: quorate vm show ${quotedForShell(vm)}`,
+    remedy: `${roomRemedy ?? "Make room on another host, or give the VM less memory or fewer CPUs"}. See: quorate vm show ${quotedForShell(vm)}`,
   };
 }
 

@@ -12,6 +12,7 @@ import {
   forgottenNote,
   type KnownVms,
   linesOf,
+  noOtherHostText,
   proofNeeded,
   unprotectedOf,
   type VmKnowledge,
@@ -127,7 +128,7 @@ function relocationObstacleOf(line: VmLine): { vm: string; why: string }[] {
   if (lacks.length > 0) return [{ vm, why: `it stays down: ${lacks.map(lackText).join("; ")}` }];
   // A blocked VM is left out here, because it is listed as waiting.
   if (typeof line.noOtherHost === "string" && line.wanted === "running" && line.blocked === null)
-    return [{ vm, why: `it stays down: no other host could start it now (${line.noOtherHost})` }];
+    return [{ vm, why: `it stays down: ${noOtherHostText(line)}` }];
   const proof = proofNeeded(line);
   return proof === null
     ? []

@@ -56,7 +56,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
   const fencingNotes = Map.groupBy(own.fencingNotes ?? [], ({ vm }) => vm);
   const leftovers = leftoverNotes(current);
   const offersOf = offersByVm(master?.offers ?? own.offers);
-  const noOtherHost = new Map(master?.noOtherHost?.flatMap(({ why, vms }) => vms.map((vm) => [vm, why])));
+  const noOtherHost = new Map(master?.noOtherHost?.flatMap((each) => each.vms.map((vm) => [vm, each])));
   const sources = [own, master].map((known) => ({
     obstacles: byName(known?.obstacles),
     elsewhere: byName(known?.elsewhere),
@@ -100,6 +100,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     const neighbour =
       record.fencedByStorage === true && node !== null ? unprotectedWriters.get(node) : undefined;
     const isHeldBack = neighbour !== undefined && record.unprotected === undefined;
+    const { why = null, remedy: roomRemedy } = noOtherHost.get(vm) ?? {};
     const isChecked = master?.noOtherHost !== undefined && entry !== undefined && record.storage !== "local";
     return [
       {
@@ -120,7 +121,8 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         ...(record.started?.unprepared && { unpreparedDisks: record.started.unprepared }),
         elsewhere: [...new Set(notes)],
         ...(offers === undefined ? {} : { offers }),
-        ...(isChecked ? { noOtherHost: noOtherHost.get(vm) ?? null } : {}),
+        ...(isChecked ? { noOtherHost: why } : {}),
+        ...(isChecked && roomRemedy !== undefined && { roomRemedy }),
         ...(conflict === undefined ? {} : { diskInUse: true }),
         hasDevice: !isHeldBack && own.powerDevices?.includes(node ?? stored.node) === true,
         // A watchdog that no longer guards the instance guarantees nothing.
@@ -397,9 +399,11 @@ export function noOtherHostNotes(line: VmLine): string[] {
     line.diskInUse === true ||
     lackedEverywhere(line).length > 0 ||
     lacksCopyElsewhere(line);
-  return typeof line.noOtherHost !== "string" || isExplained
-    ? []
-    : [`no other host could start it now (${line.noOtherHost})`];
+  return typeof line.noOtherHost !== "string" || isExplained ? [] : [noOtherHostText(line)];
+}
+
+export function noOtherHostText({ noOtherHost, roomRemedy }: VmLine): string {
+  return `no other host could start it now (${noOtherHost})${roomRemedy === undefined ? "" : `. ${roomRemedy}`}`;
 }
 
 /** Puts the VM's name before a note, unless the VM is already the subject of the note. */

@@ -74,6 +74,10 @@ const VmLineSchema = z
       .describe(
         "Why no host but its own could start it now. Null: one could. Missing: no master of this version has checked it.",
       ),
+    roomRemedy: z
+      .string()
+      .optional()
+      .describe("With `noOtherHost`: how to make room, if a host lacks only memory."),
     diskInUse: z
       .boolean()
       .optional()

@@ -1,6 +1,7 @@
 import type { Random } from "../random.ts";
 import { commandGenerators } from "./commands.ts";
 import { directed } from "./directed.ts";
+import { fullDisks } from "./full-disks.ts";
 import type { Generator } from "./generator.ts";
 import { leaseGrace } from "./lease-grace.ts";
 import { vmGenerators } from "./vms.ts";
@@ -37,6 +38,7 @@ export const GENERATORS: readonly Generator[] = [
   ...leaseGrace,
   ...ringZero,
   ...migrations,
+  ...fullDisks,
 ];
 
 export function generatorNamed(name: string): Generator | undefined {

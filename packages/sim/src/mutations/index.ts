@@ -2,6 +2,7 @@ import { ATTACHED_NIC_GUARDS } from "./attached-nics.ts";
 import { COMMAND_GUARDS } from "./commands.ts";
 import { DISKS } from "./disks.ts";
 import { EXTENSION_GUARDS } from "./extensions.ts";
+import { FULL_DISK_GUARDS } from "./full-disks.ts";
 import { GATES } from "./gates.ts";
 import { HEARTBEATS } from "./heartbeats.ts";
 import { LEASE_GRACE_GUARDS } from "./lease-grace.ts";
@@ -44,6 +45,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...LEASE_GRACE_GUARDS,
   ...MIGRATION_GUARDS,
   ...STORAGE_GUARDS,
+  ...FULL_DISK_GUARDS,
   ...SLOW_STEP_GUARDS,
   ...OLDER_HOST_GUARDS,
   ...COMMAND_GUARDS,

@@ -103,6 +103,22 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     expect(filesOf(eight)).toEqual(["last", "last"]);
   });
 
+  it("follow a VM that has crashed on a host which can store nothing", async () => {
+    for (const { components } of [four, eight])
+      await components.definitions.get(components.inventory.recordOf("vm1")?.definition ?? "", [2]);
+    // Root may write anywhere, but not into a directory that has become a file. A full disk could still be read.
+    const { store } = two.components.firmware;
+    const stored = store.read(uuidOf(1));
+    vi.spyOn(store, "read").mockReturnValue(stored);
+    const directory = join(two.stateDir, "machines");
+    rmSync(directory, { recursive: true });
+    writeFileSync(directory, "");
+    write(two, "last");
+    two.libvirt.end("vm1");
+    await until("it runs elsewhere", () => [four, eight].some((host) => host.state("vm1") === "running"));
+    expect(filesOf(four.state("vm1") === "running" ? four : eight)).toEqual(["last", "last"]);
+  });
+
   it("make a stopping host wait while no other host has the last write", async () => {
     const body = { vm: "vm1", wanted: null, prio: null, move: "restart" as const };
     await two.bus.request("failover-actuator", "machine-wish", 2, body, 30_000);

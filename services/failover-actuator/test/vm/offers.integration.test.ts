@@ -164,6 +164,7 @@ describe("the bridge of a libvirt network", () => {
         testStart: none,
         guestFlags: none,
         spaceOf: async () => new Map(),
+        memoryUse: none,
       },
       check: async () => new Map([["key", verdict]]),
     };
@@ -241,6 +242,7 @@ describe("the summary of offers", () => {
           pacemakerVms: async () => [],
           guestFlags: async () => null,
           spaceOf: async () => new Map(),
+          memoryUse: none,
           testStart: none,
         },
         changeStamp: async () => "",

@@ -15,7 +15,7 @@ import { configurationInForce } from "../config/change.ts";
 import { type ForecastDomain, withForecasts } from "./failover-forecast.ts";
 import { DISCOVER_LIMIT_MS, withVms } from "./vms.ts";
 
-export interface PlannedHost extends Pick<VmReport, "node" | "memoryMib" | "vcpus"> {
+export interface PlannedHost extends Pick<VmReport, "node" | "memoryMib" | "hostUseMib" | "vcpus"> {
   managed: readonly { vm: string; memoryMib: number; vcpus: number }[];
   unmanaged: readonly Pick<ForecastDomain, "name" | "meaning" | "failover">[];
 }
@@ -60,7 +60,7 @@ export async function planUnmanaged(
         }),
     );
     const blocked = hosts.flatMap(({ node }) => (offers?.hosts.includes(node) === false ? node : []));
-    const policy = { ...OPEN_POLICY, ...config.machines, blocked };
+    const policy = { ...(config.machines ?? OPEN_POLICY), blocked };
     const failures = [];
     for (const down of named.length > 0 ? [named] : hosts.map(({ node }) => [node]))
       failures.push(planFailure(hosts, await planWithout(bus, nodeId, down), policy));

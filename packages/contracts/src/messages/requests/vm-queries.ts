@@ -45,7 +45,9 @@ const vmsShape = () => ({
   /** Set on the master: VMs that are certainly down, because their host is fenced. */
   down: z.array(VmIdSchema).optional(),
   /** Set on the master: VMs that only their current host could start, grouped by the obstacle. */
-  noOtherHost: z.array(z.object({ why: z.string(), vms: z.array(VmIdSchema) })).optional(),
+  noOtherHost: z
+    .array(z.object({ why: z.string(), remedy: z.string().optional(), vms: z.array(VmIdSchema) }))
+    .optional(),
   /** Set on the master: the VMs of which another VM has a disk open. */
   diskConflicts: z.array(DiskConflictSchema).optional(),
   /** VMs that were forgotten and may still run, because their host has not confirmed the command. */

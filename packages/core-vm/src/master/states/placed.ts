@@ -1,6 +1,6 @@
 import { backOffUs, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../../placement.ts";
-import { candidateNodes } from "../place.ts";
+import { candidateNodes, lacksDisk } from "../place.ts";
 import { newestRecord } from "../queries.ts";
 import { endsOf, noteCrash, setEnds } from "../restart-limit.ts";
 import { block, type OwnedEntry, type RelocatorContext } from "../state.ts";
@@ -48,7 +48,7 @@ export function reviewPlaced(context: RelocatorContext, entry: OwnedEntry): void
   );
   // After its first crash a VM is restarted on the same host. If it fails again, it goes elsewhere.
   // With VM_ENDED the VM had been running there, so nothing is known against the host.
-  const stays = end.code === "VM_ENDED" && entry.failures === 1;
+  const stays = end.code === "VM_ENDED" && entry.failures === 1 && !lacksDisk(context, owner);
   if (stays) entry.tries = context.nodes.filter((node) => node !== owner);
   else entry.tries = others.length === 0 ? [owner] : [...entry.tries, owner];
   entry.retryAtUs = context.nowUs + backOffUs(RETRY_FIRST_US, RETRY_MOST_US, entry.failures - 1);

@@ -1,6 +1,7 @@
 /** What all states with an owner share: watching the owner's report for the end of the placement. */
 import { waitsUntil } from "@quorate/core-step";
 import { samePlacement } from "../../placement.ts";
+import { lacksDisk } from "../place.ts";
 import { instanceAt, isFenced, isSameInstance, newestRecord, recordAt, reportOf } from "../queries.ts";
 import { endsOf, setEnds } from "../restart-limit.ts";
 import type { OwnedEntry, RelocatorContext } from "../state.ts";
@@ -40,15 +41,18 @@ export function watchPlacement(context: RelocatorContext, entry: OwnedEntry): Pl
   }
   if (instance !== null) return null;
   const record = recordAt(context, owner, vm);
-  const over = record !== null && record.released !== null && samePlacement(record.placement, placement);
-  if (over) {
+  const isClaimed = record !== null && samePlacement(record.placement, placement);
+  // Without a stored release the next start also waits until the owner has accepted the withdrawal of its order.
+  const isUnsaved = report.unsavedReleases?.includes(vm) === true;
+  if (isClaimed && (record.released !== null || isUnsaved)) {
     const failure = report.failures.find((each) => each.vm === vm);
     // An ordered stop shows that an administrator is at work, and resets the count of unexpected ends.
     if (newestRecord(context, vm)?.record.wanted !== "running") setEnds(context, entry, 0);
-    return { why: failure?.message ?? "It ended.", code: failure?.code };
+    const disk = isUnsaved ? " The disk of that host is not writable." : "";
+    return { why: (failure?.message ?? "It ended.") + disk, code: failure?.code };
   }
-  if (!samePlacement(record?.placement, placement) && hasAcceptedStop(context, entry))
-    return { why: "It was stopped before its start." };
+  if (!isClaimed && hasAcceptedStop(context, entry)) return { why: "It was stopped before its start." };
+  if (!isClaimed && lacksDisk(context, owner)) return { why: "The disk of that host is not writable." };
   const since = Math.max(entry.givenAtUs, entry.notBeforeUs, context.masterState.sinceUs);
   return waitsUntil(context, since + START_LIMIT_US) ? null : { why: "It was not started in time." };
 }

@@ -188,6 +188,10 @@ export class FirmwareSync {
   /** Returns this host's state of a VM, including its latest writes here, if that is newer than `after`. */
   async stateAfter(uuid: string, after: FirmwareVersion | null): Promise<FirmwareState | null> {
     await this.#capture(uuid);
+    // A VM leaves a host whose disk is full with its last writes. While it runs, one version could get several contents.
+    const unwritten = this.store.unwritten(uuid);
+    if (unwritten?.vm != null && this.#options.vmLoop.host.vms[unwritten.vm]?.instance == null)
+      return isNewer(unwritten.version, after ?? undefined) ? unwritten : null;
     return isNewer(this.store.header(uuid)?.version, after ?? undefined) ? this.store.read(uuid) : null;
   }
 

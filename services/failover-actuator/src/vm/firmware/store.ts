@@ -29,6 +29,7 @@ export class FirmwareStore {
   readonly #logFailure: (error: unknown) => void;
   readonly #headers = new Map<string, Header>();
   readonly #claims = new Map<string, FirmwareClaim>();
+  readonly #unwritten = new Map<string, FirmwareState>();
   #loaded: Promise<void> | undefined;
   readonly #enqueue = serialQueue();
 
@@ -64,9 +65,17 @@ export class FirmwareStore {
   put(state: FirmwareState): Promise<void> {
     return this.#enqueue(async () => {
       if (!isNewer(state.version, this.#headers.get(state.uuid)?.version)) return;
+      this.#unwritten.set(state.uuid, state);
       await this.#write(`${state.uuid}.state`, state);
+      this.#unwritten.delete(state.uuid);
       this.#note(state);
     });
+  }
+
+  /** Returns the newest state, if the disk has not taken it. */
+  unwritten(uuid: string): FirmwareState | null {
+    const state = this.#unwritten.get(uuid);
+    return state !== undefined && isNewer(state.version, this.#headers.get(uuid)?.version) ? state : null;
   }
 
   /**

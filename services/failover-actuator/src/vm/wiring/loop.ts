@@ -21,6 +21,7 @@ import { OwnPauses } from "../pause-markers.ts";
 import type { ReplicatedDisks } from "../replication/replicated-disks.ts";
 import { SettingsWatch } from "../settings.ts";
 import type { PortalWatch } from "../watchers/portal-watch.ts";
+import type { MemoryWatch } from "../watchers/memory-watch.ts";
 import type { SpaceWatch } from "../watchers/space-watch.ts";
 import type { Basics, VmSubsystemOptions } from "./basics.ts";
 import { applyStorageSettings, type HostParts } from "./host.ts";
@@ -49,6 +50,7 @@ interface Later {
   readonly offers: Pick<OfferWatch, "own" | "starts">;
   readonly portals: Pick<PortalWatch, "reported">;
   readonly space: Pick<SpaceWatch, "reported">;
+  readonly memory: Pick<MemoryWatch, "reported">;
 }
 
 export function createLoopParts(
@@ -146,7 +148,7 @@ function reportCompleter(
 ): (whole: VmReport) => VmReport {
   const upgrade = new UpgradeWatch();
   return (whole) => {
-    const { vmLoop, portals, space, domains, replicated, offers, firmware } = later();
+    const { vmLoop, portals, space, memory, domains, replicated, offers, firmware } = later();
     const { leftovers } = domains.loop;
     const report = reportForAllHosts(whole, vmLoop.cluster, vmLoop.inventory);
     const downgrade = reportedDowngrade(runDir);
@@ -157,6 +159,7 @@ function reportCompleter(
       ...(areRecordsLost ? { recordsLost: true } : {}),
       ...portals.reported,
       ...space.reported,
+      ...memory.reported,
       ...(leftovers.length === 0 ? {} : { leftovers }),
       ...storage.reported(report),
       ...replicated.reported(),

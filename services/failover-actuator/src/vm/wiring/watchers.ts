@@ -2,6 +2,7 @@ import type { ReceivedReason } from "@quorate/contracts";
 import type { Inventory, VmsLoop } from "@quorate/core-vm";
 import { monotonicUs } from "@quorate/runtime";
 import { InstanceUpkeep } from "../gates/instance-upkeep.ts";
+import { MemoryWatch } from "../watchers/memory-watch.ts";
 import { Networks } from "../watchers/networks.ts";
 import { PortalWatch } from "../watchers/portal-watch.ts";
 import { ServedWatch } from "../watchers/served-watch.ts";
@@ -19,6 +20,7 @@ export interface Watchers {
   readonly portals: PortalWatch;
   readonly served: ServedWatch;
   readonly space: SpaceWatch;
+  readonly memory: MemoryWatch;
   readonly storages: StorageWatcher;
   readonly configuredStorages: () => string[];
 }
@@ -78,6 +80,11 @@ export function createWatchers(
     replications: () => replicated.active,
     logFailure: (error) => logFailure(error, "the free space for the VMs' disks is not known"),
   });
+  const memory = new MemoryWatch({
+    vmLoop,
+    resources: hypervisor.resources,
+    logFailure: (error) => logFailure(error, "the memory that this host uses itself is not known"),
+  });
 
   const configuredStorages = (): string[] =>
     (config().machines?.storage ?? []).map(({ address, port }) => `${address}:${port}`);
@@ -100,19 +107,21 @@ export function createWatchers(
     },
     onReasons: (reasons) => reasons.forEach(announce),
   });
-  return { networks, upkeep, portals, served, space, storages, configuredStorages };
+  return { networks, upkeep, portals, served, space, memory, storages, configuredStorages };
 }
 
-export function startWatchers({ storages, upkeep, portals, space }: Watchers): void {
+export function startWatchers({ storages, upkeep, portals, space, memory }: Watchers): void {
   space.start();
+  memory.start();
   storages.start();
   upkeep.poll();
   portals.start();
 }
 
 /** Stops the watchers that need not be waited for. */
-export function stopWatchers({ networks, served, portals, space }: Watchers): void {
+export function stopWatchers({ networks, served, portals, space, memory }: Watchers): void {
   space.close();
+  memory.close();
   networks.close();
   served.close();
   portals.close();
