@@ -8,6 +8,7 @@ export type {
   VmOutcome,
   VmStep,
 } from "./agent/operations.ts";
+export { fenceStatesOf } from "./agent/fence-states.ts";
 export { runsUnprotected } from "./agent/facts.ts";
 export { createVmHostState, type VmHostState } from "./agent/state.ts";
 export { domainStateOf, identityOf } from "./agent/unmanaged.ts";

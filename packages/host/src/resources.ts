@@ -52,3 +52,5 @@ export type { StartRequest } from "./start-guard/start-requests.ts";
 
 export { DiskHolds } from "./disk-holds/disk-holds.ts";
 export { withoutAttachedDevices } from "./persistent/attached-devices.ts";
+
+export { GateMonitor, type MissingGate, type MonitoredState } from "./gate-monitor/gate-monitor.ts";

@@ -6,6 +6,9 @@ const read = (path: string) => readFileSync(join(import.meta.dirname, path), "ut
 
 export const LINK_HELPER_SOURCE = read("announcer/link-helper.pl");
 export const STORAGE_PROBE_SOURCE = read("storage-probe/storage-probe.pl");
+export const GATE_MONITOR_SOURCE = ["gates", "isolation", "monitor"]
+  .map((part) => read(`gate-monitor/${part}.pl`))
+  .join("");
 export const START_SERVICE_SCRIPT = read("managed-service/start-service.sh");
 export const KERNEL_FACTS_SCRIPT = read("offers/kernel-facts.sh");
 export const START_GUARD_HOOK = read("start-guard/hook.sh");

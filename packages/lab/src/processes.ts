@@ -101,6 +101,11 @@ export function isHypervisor(process: { command: string }): boolean {
   return /^(\S*\/)?(libvirtd|qemu-system-\S+)( |$)/.test(process.command);
 }
 
+/** The processes that a crash or a freeze of the node's systemd unit does not reach. */
+export function isOutsideNode(process: { command: string }): boolean {
+  return isHypervisor(process) || process.command.startsWith("quorate-gate-monitor");
+}
+
 /** Returns the guest's name if the process is a QEMU instance. */
 export function guestOfProcess(process: { command: string }): string | null {
   return /^(?:\S*\/)?qemu-system-\S+ -name guest=([^, ]+)/.exec(process.command)?.[1] ?? null;

@@ -67,6 +67,7 @@ const CRITICAL = codes(
   "machine_waits",
   "machine_keeps_ending",
   "guest_failed",
+  "VM_NOT_FENCED",
 );
 /** These do not pass by themselves, or are reported only after a wait of their own. */
 const AT_ONCE = codes(
@@ -74,6 +75,8 @@ const AT_ONCE = codes(
   "crash_recorded",
   "VM_EDIT_UNDONE",
   "VM_DISK_MISSING",
+  "VM_GATE_MISSING",
+  "VM_NOT_FENCED",
   "disk_unprepared",
   "failover_ended",
 );

@@ -30,6 +30,7 @@ import type {
   DiskHolds,
   DiskPresence,
   FirmwareDisk,
+  GateMonitor,
   PersistentDomains,
   QemuImgWrapper,
   StartGuard,
@@ -42,6 +43,8 @@ export interface VmDrivers {
   persistentDomains(config: VmsConfig): PersistentDomains;
   diskHolds(runDir: string): DiskHolds;
   gate(): VmGate;
+  /** Only the gates of a real kernel have one. */
+  gateMonitor?: GateMonitor;
   carrier: Carrier;
   extensions?: ExtensionThread["vms"];
   firmwareDisk(): FirmwareDisk;

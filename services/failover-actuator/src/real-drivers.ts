@@ -30,6 +30,7 @@ import {
   DiskHolds,
   DiskPresence,
   FirmwareDisk,
+  GateMonitor,
   PersistentDomains,
   QemuImgWrapper,
   StartGuard,
@@ -75,6 +76,7 @@ export function createRealDrivers(
         return gate;
       },
       carrier: createRealCarrier(ipTool),
+      gateMonitor: new GateMonitor(context, options.runDir),
       extensions: extensionThread.vms,
       powerDevice: (config) => createFenceAgent(context, config),
       firmwareDisk: () => new FirmwareDisk(context),

@@ -1,11 +1,14 @@
 import { QuorateError } from "@quorate/contracts";
 import { removeGates } from "@quorate/host";
-import { monotonicUs } from "@quorate/runtime";
+import { GateMonitor } from "@quorate/host/resources";
+import { DEFAULT_RUN_DIR, monotonicUs } from "@quorate/runtime";
 
 /** Runs `remove-gates` for `quorate node prepare-removal --remove-gates`, which has made sure that the node is stopped. */
 export async function runRemoveGates(): Promise<void> {
   try {
-    const { removedAddresses, removedTables, heldBack } = await removeGates({ nowUs: monotonicUs });
+    const context = { nowUs: monotonicUs };
+    const { removedAddresses, removedTables, heldBack } = await removeGates(context);
+    if (heldBack.length === 0) await new GateMonitor(context, DEFAULT_RUN_DIR).end();
     const say = (line: string) => process.stdout.write(`${line}\n`);
     for (const address of removedAddresses) say(`The cluster address ${address} was removed from this host.`);
     if (removedTables.length > 0) say(`These nftables tables were removed: ${removedTables.join(", ")}.`);

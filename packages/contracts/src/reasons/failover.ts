@@ -84,6 +84,16 @@ export const FAILOVER_DECISIONS = {
     rule: "If somebody removes Quorate's tables from the packet filter, the host serves nothing until they are loaded again.",
     otherwise: "If nobody had flushed the ruleset, nothing would have been interrupted.",
   },
+  VM_GATE_MISSING: {
+    weight: "important",
+    rule: "When a VM's gate has ended, the gate monitor keeps the VM from its network and storage, even if the packet filter is removed.",
+    otherwise: "If nobody had flushed the ruleset, the closed gate would have been enough.",
+  },
+  VM_NOT_FENCED: {
+    weight: "important",
+    rule: "Nothing cuts a VM off while its host's packet filter is removed and the gate monitor is killed or frozen.",
+    otherwise: "With either of them, the VM would have reached neither its network nor its storage.",
+  },
   CHANGED_BY_OTHERS: {
     weight: "important",
     rule: "Another program changed something that Quorate manages, so it is repaired.",

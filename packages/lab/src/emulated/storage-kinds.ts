@@ -23,7 +23,8 @@ export type BedStorage = {
   readonly removeFence: string;
 };
 
-const REMOVE_GATES = "nft delete table inet quorate_machines; nft delete table bridge quorate_machines";
+const REMOVE_GATES = `echo end | perl -MIO::Socket::UNIX -e '$monitor = IO::Socket::UNIX->new(shift) or exit; print $monitor <STDIN>; <$monitor>' /run/quorate/gate-monitor/socket
+nft delete table inet quorate_machines; nft delete table bridge quorate_machines`;
 
 const NBD_IMAGE = "/srv/images/web1.raw";
 

@@ -98,6 +98,7 @@ export class VmSubsystem {
   #startBackgroundTasks(): void {
     if (this.#stopping.signal.aborted) return;
     const { components } = this;
+    components.monitorLink.start();
     startWatchers(components);
     startPlacementChecks(components);
     startHostParts(components);
@@ -164,7 +165,7 @@ export class VmSubsystem {
     // The steps in flight have ended, so what they use can be closed.
     await components.replicated.copies.prepareShutdown(() => components.hypervisor.isHostStopping());
     components.tunnels.close();
-    await Promise.all([components.guard.close(), closeWatchers(components)]);
+    await Promise.all([components.guard.close(), closeWatchers(components), components.monitorLink.close()]);
     await closeHostParts(components);
   }
 
@@ -177,6 +178,7 @@ export class VmSubsystem {
     this.components.portals.close();
     await this.#stopVms();
     await this.components.watchdog.disarm();
+    await this.components.monitorLink.end();
     await this.components.gate.unload();
     await this.close();
   }

@@ -119,6 +119,14 @@ export class GateRuleset {
     return this.#vms.get(vm)?.number;
   }
 
+  nameOf(number: number): string | undefined {
+    return this.#namesByNumber.get(number);
+  }
+
+  get hasTables(): boolean {
+    return this.#inKernel !== null;
+  }
+
   /** Whether the kernel's tables have this VM in its current form, so that its gate can be renewed without a load. */
   isLoaded(vm: string): boolean {
     const [wanted, loaded] = [this.#vms.get(vm), this.#inKernel?.get(vm)];

@@ -1,6 +1,8 @@
 import type { ClusterConfig, PlacementName } from "@quorate/contracts";
 import type { VmsSettings } from "@quorate/core-vm";
 import type { VmGate } from "@quorate/host";
+import { monotonicUs } from "@quorate/runtime";
+import { MonitorLink } from "../gates/monitor-link.ts";
 import type { RecordStore } from "../inventory/record-store.ts";
 import { type Basics, createBasics, type VmSubsystemOptions } from "./basics.ts";
 import { applyStorageSettings, createHostParts, type HostParts } from "./host.ts";
@@ -19,7 +21,7 @@ export type VmComponents = Basics &
   ReplicationParts &
   PlacementChecks &
   Watchers &
-  LibvirtToolParts;
+  LibvirtToolParts & { readonly monitorLink: MonitorLink };
 
 interface VmStart {
   readonly settings: VmsSettings;
@@ -52,7 +54,16 @@ export function createComponents(
     later().domains.loop.review(),
   );
   const parts = { ...basics, ...host, ...loop, ...records, ...replication, ...checks, ...watchers };
-  const components = { ...parts, ...createLibvirtToolParts(options, start, parts) };
+  const monitorLink = new MonitorLink({
+    monitor: options.drivers.gateMonitor,
+    ruleset: host.ruleset,
+    hypervisor: host.hypervisor,
+    host: () => vmLoop.host,
+    nowUs: monotonicUs,
+    logReason: basics.logReason,
+    logFailure: (error) => basics.logFailure(error, "VMs are not protected against a flush of nftables"),
+  });
+  const components = { ...parts, monitorLink, ...createLibvirtToolParts(options, start, parts) };
   applyStorageSettings(host, start.settings);
   return components;
 }
