@@ -25,7 +25,8 @@ my $REOPEN_TIME = 1000;
 my ($UNUSED_LIFE, $OLDER_VERSION_TIME, $DAY) = (3000, 10_000, 86_400_000);
 my $MARKER_TABLE = "quorate_masked";
 
-# By user: `end` of its gate, when that was last `seen` open, whether it `is_isolated`, and the `report` that is due.
+# By user: the `end` of its gate, when that was last `seen` open, whether it `is_isolated`, and the `report` that is due.
+# `listed_end` is what the kernel says at present, which counts unless the gate `may_be_restored` from a file.
 my %vms;
 # The handles of the tables at the last reading, or "missing", and the time of that reading.
 my ($tables, $read_at) = ("unknown", 0);
@@ -82,6 +83,25 @@ sub follow_way_out {
   }
 }
 
+# A saved ruleset that is loaded again has open gates too. They prolong nothing, and only Quorate renews them.
+sub note_open_gate {
+  my ($user, $now, $end) = @_;
+  my $vm = $vms{$user} //= { end => $end, is_isolated => 0 };
+  if ($end > ($vm->{listed_end} // $end) + $TICK) {
+    @$vm{qw(is_isolated may_be_restored)} = (0, 0);
+    # No version before the gate monitor would ever answer it.
+    end() if !$actuator && $now - ($first_foreign_renewal //= $now) > $OLDER_VERSION_TIME;
+  }
+  # The kernel was read a moment after `$now`. On a busy host that must not look like a renewal the next time.
+  $vm->{listed_end} = $end + now() - $now;
+  if (!$vm->{may_be_restored} || $end < $vm->{end}) {
+    $vm->{end} = $end if abs($end - $vm->{end}) > $TICK / 2;
+  } elsif ($now >= $vm->{end}) {
+    return;
+  }
+  $vm->{seen} = $now;
+}
+
 # Returns whether the tables have been missing since the last reading.
 sub read_gates {
   my ($now) = @_;
@@ -90,21 +110,16 @@ sub read_gates {
   my $before = $tables;
   $tables = (grep { !$_ } @handles) ? "missing" : join(",", @handles);
   follow_way_out($tables ne "missing", scalar grep { $_ } @handles);
-  for my $user (grep { is_vm_user($_) } keys %open) {
-    my $end = $now + $open{$user};
-    my $vm = $vms{$user} //= { end => $end, is_isolated => 0 };
-    # A saved ruleset that is loaded again opens a gate too, but only Quorate renews it.
-    my $is_renewed = $vm->{end} > $now && $end > $vm->{end} + $TICK && $tables eq $before;
-    $vm->{is_isolated} = 0 if $is_renewed;
-    # No version before the gate monitor would ever answer it.
-    end() if $is_renewed && !$actuator && $now - ($first_foreign_renewal //= $now) > $OLDER_VERSION_TIME;
-    $vm->{end} = $end if abs($end - $vm->{end}) > $TICK / 2;
-    $vm->{seen} = $now;
+  my $are_new = $before ne "unknown" && $tables ne $before;
+  for my $user (keys %vms) {
+    $vms{$user}{may_be_restored} = exists $open{$user} && ($are_new || $vms{$user}{may_be_restored});
+    delete $vms{$user}{listed_end} if $are_new || !exists $open{$user};
   }
+  note_open_gate($_, $now, $now + $open{$_}) for grep { is_vm_user($_) } keys %open;
   if ($tables ne "missing") {
     $_->{end} = $now + $REOPEN_TIME for grep { $_->{seen} != $now && $_->{end} > $now + $REOPEN_TIME } values %vms;
   }
-  return $tables eq "missing" || ($before ne "unknown" && $tables ne $before);
+  return $tables eq "missing" || $are_new;
 }
 
 sub state_of {
@@ -120,14 +135,15 @@ sub decide {
   for my $user (keys %vms) {
     my ($vm, $state) = ($vms{$user}, state_of($user, $now));
     $vm->{is_reported} = 0 if !$were_missing;
-    $vm->{is_isolated} = 0 if $state eq "owned";
+    @$vm{qw(is_isolated may_be_restored)} = (0, 0) if $state eq "owned";
     next if $state eq "owned" || ($now < $vm->{end} || $vm->{seen} == $now) && !$vm->{is_isolated};
     if ($were_missing && !$vm->{is_reported}++) {
       my $is_late = $now - $read_at > 2 * $TICK_AT_REST && $now - $vm->{end} > 2 * $TICK_AT_REST;
       $vm->{report} //= $is_late && !$vm->{is_isolated} ? "exposed" : "held";
     }
-    if ($has_tables && $state eq "paused") { $vm->{is_isolated} = 0 }
-    elsif (!$has_tables) { $vm->{is_isolated} = 1 }
+    my $is_closed = $has_tables && !$vm->{may_be_restored};
+    if ($is_closed && $state eq "paused") { $vm->{is_isolated} = 0 }
+    elsif (!$is_closed) { $vm->{is_isolated} = 1 }
     elsif (!$vm->{is_isolated} && ($state eq "unknown" || $now >= $vm->{end} + $PAUSE_TIME)) {
       # A VM with an ungated NIC keeps its other connections. It starts elsewhere only when this host is off.
       $vm->{is_isolated} = exists(($leased //= { users_in("leased") })->{$user}) ? 1 : 0;

@@ -141,9 +141,13 @@ describe("the gate monitor", { timeout: 60_000 }, () => {
     await until("the VM is isolated again", isIsolated);
   });
 
-  test("does not take a saved ruleset for a renewal", async () => {
-    await open(3000);
+  test("does not take a saved ruleset for a renewal, before the gate's end or after it", async () => {
+    await open(600_000);
     inHost(`(echo flush ruleset; nft list ruleset) > ${runDir}/saved`);
+    const longer = textOf(file("state"));
+    await open(1500);
+    await until("the monitor knows the new end", () => textOf(file("state")) !== longer);
+    inHost(`nft -f ${runDir}/saved`);
     await until("the VM is isolated", isIsolated);
     inHost(`nft -f ${runDir}/saved`);
     expect(await world.guestReaches(ALPHA, 0)).toBe(false);
