@@ -105,8 +105,9 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
   const values = useSignal<Record<string, string>>(firsts);
   const sent = fields.flatMap(({ name, isRule }): [string, string][] => {
     const value = values.value[name] ?? "";
-    if (isRule !== true) return [[name, value]];
-    return value === firsts[name] ? [] : [[name, value.trim() || "default"]];
+    // An unchanged field of a policy would undo what somebody else has set meanwhile.
+    if (action["action"] === "vm.policy" && value === firsts[name]) return [];
+    return [[name, isRule === true ? value.trim() || "default" : value]];
   });
   const request = { ...action, ...Object.fromEntries(sent) };
   const { xml } = values.value;

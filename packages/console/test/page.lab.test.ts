@@ -71,6 +71,14 @@ it("offers a vm-operator only what it may do, also at the address of another act
   expect(await page.locator('a[href*="do=define"], button[type=submit]').count()).toBe(0);
 });
 
+it("sends only the edited fields of a policy", async () => {
+  const page = await open("page=vm&vm=vm-1");
+  await page.getByRole("link", { name: "Change its policy" }).click();
+  const preview = page.waitForRequest(/actions\?.*prio=77/);
+  await page.getByRole("dialog").getByLabel("Priority").fill("77");
+  expect((await preview).url()).not.toContain("move=");
+});
+
 it("shuts down the selected VMs by keyboard, three at a time, and none that the filter hides", async () => {
   const page = await open("page=vms");
   const stopped: string[] = [];

@@ -97,7 +97,20 @@ export const DesiredVmSchema = z.object({
   replaces: z.array(VmIdSchema).optional(),
   /** The VM's name before `vm rename`. */
   renamedFrom: VmIdSchema.optional(),
+  /** The last output of `vm dumpxml` that was defined, as its `DefinitionCopy.source`, and the definition that it gave. */
+  definedFrom: z.object({ source: z.string(), definition: z.string() }).optional(),
   /** The issuer of the last command. */
   by: IssuerSchema.optional(),
 });
 export type DesiredVm = z.infer<typeof DesiredVmSchema>;
+
+/** Describes XML that stems from `vm dumpxml`. */
+export const DefinitionCopySchema = z.object({
+  /** The start of the digest of the definition that was copied. */
+  of: z.string().min(1).max(64),
+  /** The same for every edit of this copy in the same file. */
+  source: z.string().max(64),
+  /** It may undo later changes. */
+  force: z.boolean(),
+});
+export type DefinitionCopy = z.infer<typeof DefinitionCopySchema>;

@@ -57,7 +57,18 @@ describe.runIf(process.arch === "x64")("VMs belong to the cluster", { timeout: 3
       node: dead,
       pending: true,
     });
-    await product.shell(other, "quorate vm dumpxml vm1 | sed 's/>96</>104</' > /tmp/vm1.xml");
+    await product.shell(
+      other,
+      "quorate vm dumpxml vm1 | tee /tmp/old.xml | sed 's/>96</>100</' > /tmp/vm1.xml",
+    );
+    await product.shell(other, "quorate vm define /tmp/vm1.xml && sed -i 's/>100</>104</' /tmp/vm1.xml");
+    expect(await product.quorate(other, "vm", "define", "/tmp/old.xml")).toMatchObject({
+      code: 107,
+      stderr: expect.stringMatching(/remove <memory.*>100</),
+    });
+    expect(await json(other, "vm", "define", "/tmp/old.xml", "--force", "--dry-run")).toMatchObject({
+      changed: true,
+    });
     for (const changed of [true, false])
       expect(await json(other, "vm", "define", "/tmp/vm1.xml")).toMatchObject({ pending: true, changed });
     expect(await json(one, "vm", "rename", "vm1", "web1")).toMatchObject({ groupsUpdated: true });

@@ -30,6 +30,7 @@ import { sendInWindow } from "./request-window.ts";
 import { repeatIfUnanswered, retryTransient } from "../../retry.ts";
 import { asFailure, failuresExit, failuresJson, failuresText, isNodeFailure } from "./outcomes.ts";
 import { type DefinitionNotes, notesText } from "./definition-notes.ts";
+import { readStamp } from "./definition-stamp.ts";
 import { unmetNeeds } from "./unmet-needs.ts";
 import { DISCOVER_LIMIT_MS, nodeNamed, withVms } from "./vms.ts";
 import { nodeToAsk, pendingJson, pendingText } from "./pending.ts";
@@ -46,11 +47,15 @@ export interface DefineOptions {
   readonly anywhere?: boolean;
   readonly domain?: string;
   readonly dryRun?: boolean;
+  /** A file may undo what was changed since `vm dumpxml` printed it. */
+  readonly force?: boolean;
   /** Called with each VM's name before anything is printed about it. */
   readonly onName?: (vm: string) => void;
   /** Called only for several files. */
   readonly onProgress?: ShowProgress;
 }
+
+type Given = ReturnType<typeof readStamp>;
 
 interface Sending extends DefineOptions {
   readonly by: Issuer;
@@ -109,18 +114,24 @@ export async function defineVms(
       return await checkDefinitions(
         bus,
         node,
-        files.map((name) => ({ name, xml: readDefinitionFile(name) })),
+        files.map((name) => ({
+          name,
+          ...readStamp(readDefinitionFile(name), name, issuer(), options.force),
+        })),
         options,
       );
     }
-    const { xml, note = "" } =
-      read === null ? await definitionOfDomain(bus, node, domain ?? "") : { xml: read };
-    if (options.dryRun === true) return await checkDefinitions(bus, node, [{ name: source, xml }], options);
+    const { note = "", ...given }: Given & { note?: string } =
+      read === null
+        ? await definitionOfDomain(bus, node, domain ?? "")
+        : readStamp(read, file ?? "", issuer(), options.force);
+    if (options.dryRun === true)
+      return await checkDefinitions(bus, node, [{ name: source, ...given }], options);
     // The definition of a VM that was managed already may hold an edit, so it stays.
     const undefine = domain !== undefined && note === "";
     const via = await nodeToAsk(bus, nodeId, node);
     const sending: Sending = { ...options, by: issuer(), via, undefine, isOnlyFile: true };
-    const defined = await define(bus, node, source, xml, sending);
+    const defined = await define(bus, node, source, given, sending);
     const start = (await startsOf(bus, [defined], options))(defined);
     return {
       json: withStart(defined, start),
@@ -153,7 +164,10 @@ async function defineEach(bus: Bus, node: NodeId, files: readonly string[], opti
       onRepeat: () => (wasRepeated = true),
     };
     const send = async () =>
-      define(bus, node, file, readDefinitionFile(file), { ...sending, via: await chooseNode() });
+      define(bus, node, file, readStamp(readDefinitionFile(file), file, sending.by, options.force), {
+        ...sending,
+        via: await chooseNode(),
+      });
     // A node that has answered before is waited for, or a lost connection would fail all remaining files at once.
     const result = await retryTransient(send, hasAnswered ? ["BUS_UNREACHABLE"] : []).catch(asFailure);
     results.set(index, result);
@@ -221,12 +235,12 @@ async function define(
   bus: Bus,
   node: NodeId,
   name: string,
-  xml: string,
+  { xml, copy }: Given,
   { prio, stopped, anywhere = false, by, via, onName, onRepeat, undefine, isOnlyFile }: Sending,
 ): Promise<DefinedVm> {
   onName?.(vmNameIn(xml));
   const wanted = stopped === true ? ("stopped" as const) : null;
-  const body = { xml, prio: prio ?? null, wanted, anywhere, by };
+  const body = { xml, copy, prio: prio ?? null, wanted, anywhere, by };
   const findLostParts = await watchReplacement(bus, via, xml, isOnlyFile === true);
   const targetNode = via === node ? { undefine } : { node };
   const asked = repeatIfUnanswered(async (isRepeated) => {

@@ -1,5 +1,5 @@
 /** What `vm define` has changed, or would change with `--dry-run`. */
-import { type DefinitionChange, type NodeId, QuorateError } from "@quorate/contracts";
+import { type DefinitionChange, type DefinitionCopy, type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import type { ShowProgress } from "../../progress-bar.ts";
@@ -24,7 +24,7 @@ export function changesText(changes: readonly DefinitionChange[]): string {
 export async function checkDefinitions(
   bus: Bus,
   node: NodeId,
-  sources: readonly { readonly name: string; readonly xml: string }[],
+  sources: readonly { readonly name: string; readonly xml: string; readonly copy?: DefinitionCopy }[],
   options: {
     readonly prio?: number;
     readonly stopped?: boolean;
@@ -39,13 +39,13 @@ export async function checkDefinitions(
     ...(via === node ? {} : { node }),
   };
   const machines = [];
-  for (const { name, xml } of sources) {
+  for (const { name, xml, copy } of sources) {
     if (sources.length > 1) options.onProgress?.(machines.length, sources.length);
     const asked = bus.request(
       "failover-actuator",
       "machine-define-check",
       via,
-      { xml, ...settings },
+      { xml, copy, ...settings },
       COMMAND_LIMIT_MS,
     );
     const {

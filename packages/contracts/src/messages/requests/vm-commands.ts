@@ -2,6 +2,7 @@
 import { z } from "zod";
 import { TermSchema } from "../voter-state.ts";
 import { NodeIdSchema } from "../../cluster-config.ts";
+import { DefinitionCopySchema } from "../cluster-records.ts";
 import { ReasonSchema } from "../reason.ts";
 import {
   DEFINITION_LIMIT_BYTES,
@@ -59,6 +60,7 @@ export const VM_COMMANDS = {
       restored: VmRecordSchema.pick({ move: true, relocateAfterMs: true }).optional(),
       /** With `restored`: the VM's UEFI variables and TPM state. */
       firmware: FirmwareContentsSchema.optional(),
+      copy: DefinitionCopySchema.optional(),
       by: OptionalIssuerSchema,
     }),
     answer: answer({
@@ -82,6 +84,7 @@ export const VM_COMMANDS = {
       prio: z.int().nullable(),
       wanted: DesiredStateSchema.nullable(),
       node: NodeIdSchema.optional(),
+      copy: DefinitionCopySchema.optional(),
     }),
     answer: answer({
       vm: VmIdSchema,

@@ -1,4 +1,5 @@
 import {
+  type DefinitionCopy,
   type Issuer,
   type NodeId,
   QuorateError,
@@ -32,6 +33,7 @@ import {
 import { type NameDeps, refuseCommon, refuseUnmanaged } from "./clashes.ts";
 import { diskOfBoth, type Writer } from "./disk-clash.ts";
 import { type OtherVm, type OtherVms, vmsNear } from "./other-vms.ts";
+import { refuseOutdatedCopy } from "./outdated-copy.ts";
 
 export type DecideDeps = NameDeps & BasisDeps & { readonly definitions: Pick<Definitions, "get"> };
 export type AdoptDeps = BasisDeps &
@@ -52,6 +54,7 @@ export interface DefinitionCommand {
   readonly by?: Issuer | undefined;
   /** The command is refused unless the VM exists, and this is still its `definitionSerial`. */
   readonly basedOn?: number;
+  readonly copy?: DefinitionCopy | undefined;
 }
 
 export function changedMeanwhile(vm: VmId): QuorateError {
@@ -68,7 +71,8 @@ export async function decideDefinition(
   const { xml, parsed } = known;
   const { name: vm } = parsed;
   const { stored, desired, current } = basisOf(deps, vm, others.replica);
-  const { prio, wanted, restored, by = null } = request;
+  const { prio, wanted, restored, copy, by = null } = request;
+  const definedFrom = copy === undefined ? undefined : { source: copy.source, definition: known.digest };
   const node = request.node ?? deps.vmLoop.host.config.node;
   const isNew = current === undefined || current.record.wanted === "undefined";
   if (request.basedOn !== undefined && (isNew || request.basedOn !== definitionSerial(desired)))
@@ -78,12 +82,16 @@ export async function decideDefinition(
     const policies = { prio: prio ?? 0, wanted: wanted ?? ("running" as const), ...restored };
     const firstNode = request.anywhere === true ? undefined : node;
     const settings = { vm, ...settingsOfDefinition(known), ...policies, firstNode };
-    return { desired: afterCreation(stored, desired, { by, settings, node, replaces }), xml };
+    return {
+      desired: { ...afterCreation(stored, desired, { by, settings, node, replaces }), definedFrom },
+      xml,
+    };
   }
   if (restored !== undefined)
     throw new QuorateError("MACHINE_EXISTS", `Quorate manages ${vm} already.`, "It was left as it is.");
   refuseUnmanaged(deps, vm);
   if (current.node !== node) await refuseAnotherVm(deps, request.xml, parsed, current);
+  await refuseOutdatedCopy(deps.definitions, { xml, copy }, current, desired?.definedFrom);
   const replaces = refuseResources(deps, { node: current.node, parsed }, others);
   const derived = settingsOfDefinition(known);
   const settings = {
@@ -93,7 +101,10 @@ export async function decideDefinition(
     ...(wanted === null ? {} : { wanted }),
   };
   const entry = afterCommand(stored, desired, { by, settings });
-  return { desired: { ...entry, replaces: [...new Set([...(entry.replaces ?? []), ...replaces])] }, xml };
+  return {
+    desired: { ...entry, definedFrom, replaces: [...new Set([...(entry.replaces ?? []), ...replaces])] },
+    xml,
+  };
 }
 
 /** Commits to a quorum the record that this host has just written for an adopted, running VM. Throws QuorateError. */
