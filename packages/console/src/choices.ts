@@ -193,6 +193,15 @@ export function choicesForVm(line: VmLine, status: Status, hosts: HostNames): Ch
     runs
       ? { title: "Shut it down", action: { action: "vm.stop", vm }, fields: [] }
       : { title: "Start it", action: { action: "vm.start", vm }, fields: [] },
+    ...(runs && line.stopping !== undefined
+      ? [{ title: "Keep it running", action: { action: "vm.start", vm }, fields: [] }]
+      : []),
+    ...(node === null
+      ? []
+      : [{ title: "Force it off", action: { action: "vm.stop", vm, force: "yes" }, fields: [] }]),
+    ...(runs
+      ? [{ title: "Force a restart", action: { action: "vm.restart", vm, force: "yes" }, fields: [] }]
+      : []),
     { title: "Change its policy", action: { action: "vm.policy", vm }, fields: [prioOf(prio), how] },
     { title: "Change its rules", action: { action: "vm.policy", vm }, fields: ruleFields(line, hosts) },
     { title: "Stop managing it", action: { action: "vm.forget", vm }, fields: [] },

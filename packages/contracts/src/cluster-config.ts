@@ -106,8 +106,8 @@ export const VmsConfigSchema = z.object({
    * elsewhere.
    */
   bootGraceMs: z.int().min(0),
-  /** How long a guest may take to shut down before it is destroyed. */
-  shutdownGraceMs: z.int().min(0),
+  /** How long a guest may take to shut down before it is forced off. Null means no limit. */
+  shutdownGraceMs: z.int().min(0).nullable(),
   /**
    * How long a VM may stall on a storage that other hosts still reach before it is relocated. Missing means no limit.
    */

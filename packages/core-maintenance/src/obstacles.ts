@@ -1,5 +1,5 @@
 /** What keeps a host from being taken down. The plan refuses for these, and a run waits for them and then stops. */
-import type { NodeId, RebootRun } from "@quorate/contracts";
+import { type NodeId, quotedForShell, type RebootRun } from "@quorate/contracts";
 import type { ClusterView, HostView, VmsView } from "./view.ts";
 
 const MINUTE_MS = 60_000;
@@ -11,6 +11,8 @@ export const LIMITS_MS = {
   usual: 2 * MINUTE_MS,
   /** For a booted host to reach its storage, and for its VMs to start. */
   startUp: 10 * MINUTE_MS,
+  /** For a guest to shut down, if nothing forces it off. It differs from the other limits, so that it has its own timer. */
+  guest: 15 * MINUTE_MS,
   reboot: 30 * MINUTE_MS,
   update: 120 * MINUTE_MS,
   /** For what is making progress: a migration, a backup, a resync. The run's drain lasts as long. */
@@ -63,6 +65,19 @@ export function hostObstacle(
 export function copyObstacle({ copyProblems }: VmsView): Wait | null {
   const problem = copyProblems.find(({ isResyncing }) => isResyncing) ?? copyProblems[0];
   return problem === undefined ? null : waitFor(problem.message, problem.isResyncing ? "work" : "startUp");
+}
+
+/** A reboot can be given up, so it forces no guest off. */
+export function guestObstacle({ vms }: VmsView, host: NodeId): Wait | null {
+  const asked = vms.filter(({ node, stopping }) => node === host && stopping !== undefined);
+  const first = asked.find(({ stopping }) => stopping?.hasLimit !== true) ?? asked[0];
+  if (first === undefined) return null;
+  const text = `${first.vm} has been asked to shut down, and still runs on node ${host}.`;
+  if (first.stopping?.hasLimit === true) return waitFor(text, "work");
+  return waitFor(
+    `${text} To allow forcing it off: quorate vm policy ${quotedForShell(first.vm)} --shutdown-grace 5m`,
+    "guest",
+  );
 }
 
 /** A paused VM counts, because a backup that has paused it would not survive the reboot. */

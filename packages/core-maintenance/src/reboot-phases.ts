@@ -9,6 +9,7 @@ import {
 import {
   clusterObstacle,
   copyObstacle,
+  guestObstacle,
   hostObstacle,
   LIMITS_MS,
   unplannedInterruption,
@@ -108,6 +109,7 @@ function notEmpty(situation: Situation): Verdict | null {
   const backup = vms.leaving.find(({ how }) => how === "after-backup");
   const left = vms.leaving.find(({ how }) => how !== "stop" && how !== "paused");
   return (
+    guestObstacle(vms, node) ??
     moveInProgress(vms, phaseMs) ??
     (backup === undefined ? null : waitFor(backup.why, "work")) ??
     notReady(situation, vms) ??
@@ -151,8 +153,10 @@ function update(situation: Situation): Verdict {
   return notEmpty(situation) ?? enter(run, "reboot");
 }
 
-function reboot({ run, view, host: { node } }: Situation): Verdict {
+function reboot({ run, view, host: { node }, vms }: Situation): Verdict {
   const boot = view.boots[node];
+  const guest = boot === run.boots[node] && typeof vms !== "string" ? guestObstacle(vms, node) : null;
+  if (guest !== null) return guest;
   if (boot === undefined || boot === run.boots[node])
     return waitFor(`Node ${node} is not back from its reboot yet.`, "reboot");
   return enter(withState({ ...run, boots: { ...run.boots, [node]: boot } }, "rebooted"), "rejoin");

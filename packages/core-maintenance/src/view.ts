@@ -33,6 +33,8 @@ export interface VmView {
   readonly memoryMib: number;
   readonly blocked: string | null;
   readonly isBackedUp: boolean;
+  /** Set while its guest is being asked to shut down. With `hasLimit` it is forced off if it takes too long. */
+  readonly stopping?: { readonly hasLimit?: boolean | undefined } | undefined;
   /** Its rules may be against its return to the host. */
   readonly mayStayAway: boolean;
   readonly moveFailure: { readonly why: string; readonly agoMs: number } | null;

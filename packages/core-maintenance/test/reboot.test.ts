@@ -51,6 +51,20 @@ describe("a rolling reboot", () => {
     expect(layoutOf(world)).toEqual(layoutOf(new World(1)));
   });
 
+  it.each([false, true])(
+    "stops at a guest that does not shut down (asked during the drain: %s)",
+    (isAsked) => {
+      const world = new World(1);
+      world.vms.push({ vm: "db", node: 3, isMoving: false, isLocal: true, ignoresShutdown: true, isAsked });
+      world.begin();
+      expect(world.finish()).toMatchObject({
+        state: "stopped",
+        why: mentioning("15 min", "db", "still runs"),
+      });
+      expect([world.rebooted, drainedIn(world)]).toEqual([[2], []]);
+    },
+  );
+
   it("interrupts only the VMs that its plan has shown", () => {
     const world = new World(1);
     world.vms.push({ vm: "shown", node: 2, isMoving: false, isLocal: true });

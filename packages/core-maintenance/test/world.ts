@@ -29,6 +29,9 @@ interface Vm {
   node: NodeId;
   isMoving: boolean;
   isLocal?: boolean;
+  /** Its guest never shuts down, so its host does not reboot. */
+  ignoresShutdown?: boolean;
+  isAsked?: boolean;
   /** The memory of a VM that never comes up. */
   downWithMib?: number;
   drainedFrom?: NodeId;
@@ -201,6 +204,8 @@ export class World {
       );
     }
     if (order !== "reboot" || host.own.isGoingDown) return;
+    const left = this.vms.find((vm) => vm.node === node && vm.ignoresShutdown === true);
+    if (left !== undefined) return void (left.isAsked = true);
     if (this.hosts.some((other) => other.own.isGoingDown || !(other.node in inbox.view.boots)))
       this.violations.push("a second host was taken down");
     if (host.own.update?.state === "running") this.violations.push("an update was cut short");
@@ -248,7 +253,8 @@ export class World {
       leaving: this.vms
         .filter(({ node }) => node === to)
         .map(({ vm, isLocal }) => ({ vm, how: isLocal === true ? "stop" : "live", why: "" })),
-      vms: this.vms.map(({ vm, node, isMoving, failedAtMs, downWithMib }) => ({
+      vms: this.vms.map(({ vm, node, isMoving, failedAtMs, downWithMib, isAsked }) => ({
+        stopping: isAsked === true ? {} : undefined,
         vm,
         node,
         state: isMoving ? "moving" : downWithMib === undefined ? "up" : "down",

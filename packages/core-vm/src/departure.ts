@@ -1,7 +1,6 @@
 import type { ClusterConfig, InstanceReport, NodeId, VmId } from "@quorate/contracts";
 import { STOP_RETRY_US } from "./master/states/migrating.ts";
 import { isLeftBehind, isStillHere, staysBehind } from "./agent/host-stop.ts";
-import { instanceKey } from "./agent/operations.ts";
 import type { VmFacts } from "./agent/facts.ts";
 import type { VmHostState } from "./agent/state.ts";
 import type { RelocatorState } from "./master/state.ts";
@@ -90,10 +89,10 @@ function hasVms({ cluster: { reports } }: RelocatorState, node: NodeId): boolean
   return reports[node]?.copies.some(({ placement, stays }) => placement !== null && stays !== true) === true;
 }
 
-function progressOf({ orders, operations }: VmHostState, { vm, instance, movedTo }: VmFacts): string {
+function progressOf({ orders, forcedOff }: VmHostState, { vm, instance, movedTo, stop }: VmFacts): string {
   const order = orders[vm]?.order;
-  const step = operations[instanceKey(vm)]?.step;
-  if (step?.kind === "shutdown-copy") return `is shut down, up to ${Math.round(step.graceUs / 1_000_000)} s`;
+  if (stop !== undefined) return "has been asked to shut down";
+  if (instance?.state === "ended" && forcedOff.some((each) => each.stop.vm === vm)) return "was forced off";
   if (instance?.state === "migrating" && order?.kind === "migrate") return `moves to node ${order.to}`;
   if (instance?.state === "incoming") return "was being moved here";
   if (instance?.state === "moved-out" || movedTo !== null) return "has moved";

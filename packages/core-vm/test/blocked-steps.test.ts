@@ -74,8 +74,8 @@ it("such a host is not readmitted while it has a VM that was given to another", 
 });
 
 /** Returns a host on which the order's step does not end. */
-function hanging(step: "start-copy" | "shutdown-copy" | "receive-copy", order: VmOrder): HostBench {
-  const bench = step === "shutdown-copy" ? running() : new HostBench();
+function hanging(step: "start-copy" | "receive-copy", order: VmOrder): HostBench {
+  const bench = new HostBench();
   bench.run(1_200_000);
   bench.held.add(step);
   bench.assign([order]);
@@ -84,21 +84,16 @@ function hanging(step: "start-copy" | "shutdown-copy" | "receive-copy", order: V
   return bench;
 }
 
-const UNFINISHED = [
-  ["start-copy", run()],
-  ["shutdown-copy", STOP],
-] as const;
-
-it.each(UNFINISHED)("a host is readmitted although its %s has not ended", (step, order) => {
-  const bench = hanging(step, order);
-  removed(bench, order);
+it("a host is readmitted although a start has not ended", () => {
+  const bench = hanging("start-copy", run());
+  removed(bench, run());
   expect(bench.clean).toBeNull();
   bench.run(1_000_000, "out");
   expect(bench.clean).toBe(1);
 });
 
-it.each(UNFINISHED)("it waits for the end of %s if the VM was given to another host", (step, order) => {
-  const bench = hanging(step, order);
+it("it waits for the end of the start if the VM was given to another host", () => {
+  const bench = hanging("start-copy", run());
   removed(bench, DESTROY);
   bench.run(3_000_000, "out");
   expect(bench.clean).toBeNull();

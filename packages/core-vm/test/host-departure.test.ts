@@ -65,16 +65,6 @@ describe("a host that is being stopped", () => {
     const reported = bench.reports.at(-1)?.records.find(({ vm }) => vm === "b");
     expect(reported).toMatchObject({ placement, released: { to: null } });
   });
-
-  it("records that a guest which did not shut down in time was killed", () => {
-    const bench = running();
-    bench.held.add("shutdown-copy");
-    bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
-    bench.run(100_000);
-    const operation = bench.steps.find(({ step }) => step.kind === "shutdown-copy");
-    bench.input({ kind: "done", id: operation?.id ?? 0, outcome: { kind: "done", forced: true } });
-    expect(bench.recorded.at(-1)).toMatchObject({ code: "VM_ENDED_HARD", facts: { vm: "a", seconds: 1 } });
-  });
 });
 
 describe("the departure of a host", () => {

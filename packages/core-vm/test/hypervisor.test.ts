@@ -57,11 +57,11 @@ describe("a failed step on a host", () => {
     bench.failing.add("shutdown-copy");
     bench.assign([{ kind: "stop", vm: "a", placement: { term: 1, number: 10 } }]);
     bench.run(60_000_000);
-    expect(Object.keys(bench.state.failedSteps)).toEqual(["copy:a/shutdown-copy"]);
+    expect(Object.keys(bench.state.failedSteps)).toEqual(["shutdown:a/shutdown-copy"]);
     bench.copies = [];
     bench.input({ kind: "changed" });
     bench.run(29_000_000);
-    expect(Object.keys(bench.state.failedSteps)).toEqual(["copy:a/shutdown-copy"]);
+    expect(Object.keys(bench.state.failedSteps)).toEqual(["shutdown:a/shutdown-copy"]);
     bench.run(5_000_000);
     expect(bench.state.failedSteps).toEqual({});
   });

@@ -169,18 +169,14 @@ describe("a host that must register a new path while two VMs run", () => {
   }
   const paused = ({ done }: HostBench) => done.flatMap((step) => (step.kind === "pause-copy" ? step.vm : []));
 
-  it.each(["shutdown-copy", "migrate-copy"] as const)("pauses neither during the %s of one", (kind) => {
+  it("pauses neither during the live migration of one", () => {
     const bench = withSecond();
-    bench.held.add(kind);
+    bench.held.add("migrate-copy");
     const [ofSecond, target] = [
       { vm: "b", placement: OURS },
       { term: 1, number: 11 },
     ];
-    const isStop = kind === "shutdown-copy";
-    bench.assign([
-      order(),
-      isStop ? { kind: "stop", ...ofSecond } : { kind: "migrate", ...ofSecond, to: 2, target },
-    ]);
+    bench.assign([order(), { kind: "migrate", ...ofSecond, to: 2, target }]);
     bench.run(7_000_000);
     expect([bench.reasons.includes("STORAGE_NOT_JOINED"), paused(bench)]).toEqual([true, []]);
     bench.held.clear();

@@ -3,18 +3,22 @@ import {
   type HostMaintenance,
   type Issuer,
   issuedBy,
+  nullIfExpected,
   QuorateError,
   type RebootRun,
   RecordsNoticeSchema,
   vmSubject,
 } from "@quorate/contracts";
 import { hostOrder, isOver, isShutdownOver } from "@quorate/core-maintenance";
+import { ASK_LIMIT_MS } from "@quorate/queries";
 import { bootId, type Logger } from "@quorate/runtime";
 import { type ClusterState, commitRuns, readCluster } from "./cluster-state.ts";
 import { type HostDeps, HostShutdown } from "./host-shutdown.ts";
 import { RebootDriver } from "./reboot-driver.ts";
 
 const POLL_MS = 1000;
+/** The master ends the run long before this. */
+const VMS_LIMIT_MS = 7 * 86_400_000;
 
 interface AgentDeps extends HostDeps {
   isReplacingProcesses(): boolean;
@@ -115,6 +119,19 @@ export class MaintenanceAgent {
     else if (reboot !== null && !isOver(reboot)) await this.#driver.step(cluster, reboot);
   }
 
+  /**
+   * Has the VMs that are left here shut down, and returns whether they are off. systemd's reboot could not be given up for a
+   * guest that ignores the request. The VMs start again soon after the last call.
+   */
+  async #stopVms(): Promise<boolean> {
+    const { bus } = this.#deps;
+    const request = { leftMs: VMS_LIMIT_MS, canWait: true };
+    const answer = await bus
+      .request("failover-actuator", "machine-leave", bus.nodeId, request, ASK_LIMIT_MS)
+      .catch(nullIfExpected);
+    return answer?.left.length === 0;
+  }
+
   async #obey({ runs, boots, quorum: { witness, view } }: ClusterState): Promise<void> {
     const { bus, control, record } = this.#deps;
     const lacksWitness = witness !== undefined && !view.members.some(({ node }) => node === witness);
@@ -123,10 +140,13 @@ export class MaintenanceAgent {
     if (order === "shut-down" && shutdown !== null) return this.#shutdown.take(shutdown);
     // systemctl may fail while the update replaces systemd, which must not count as the failure of a start.
     if (order === "update" && (await control.lastUpdate())?.run === reboot?.id) return;
+    // The VMs would start again while systemd has not stopped the node yet.
+    if (this.#rebootsFor !== null && !this.#isStopping) await this.#stopVms();
     if (order === null || reboot === null || this.#rebootsFor !== null || this.#failure?.run === reboot.id)
       return;
     try {
       if (order === "update") return await control.update(reboot.id);
+      if (!(await this.#stopVms())) return;
       this.#rebootsFor = reboot;
       record(
         issuedBy(

@@ -111,6 +111,7 @@ export async function observeVms(
         state: stateOf(line),
         memoryMib: line.memoryMib,
         blocked: line.blocked,
+        stopping: line.stopping,
         isBackedUp: backedUp.has(line.vm),
         mayStayAway: line.rules?.failback === true || line.rules?.hosts?.includes(node) === false,
         moveFailure: failures.get(line.vm) ?? null,

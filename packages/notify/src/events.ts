@@ -42,7 +42,7 @@ export function eventFindings(
 ): Finding[] {
   const newest = new Map<string, Finding>();
   for (const row of rows) {
-    const finding = hostEvent(view, row, isExpected) ?? vmEvent(view, row) ?? toolEvent(row);
+    const finding = hostEvent(view, row, isExpected) ?? vmEvent(view, row) ?? sideEffectEvent(row);
     if (finding !== null) newest.set(finding.key, { ...finding, event: idOf(row) });
   }
   return [...newest.values()];
@@ -79,10 +79,10 @@ function vmEvent({ hosts }: EventView, row: JournalRow): Finding | null {
   };
 }
 
-/** The tool that caused these has reported success, so its user learns of them only here. */
-function toolEvent(row: JournalRow): Finding | null {
+/** Whoever caused these may have been told of a success, or may not be watching any more. */
+function sideEffectEvent(row: JournalRow): Finding | null {
   const [{ code, message: text }, vm] = [row, vmOf(row)];
-  if (vm === null || code !== "VM_DOMAIN_RESTORED") return null;
+  if (vm === null || (code !== "VM_DOMAIN_RESTORED" && code !== "VM_ENDED_HARD")) return null;
   return { key: `${code}:${vm}`, code, text, remedy: null, graceMs: 0, isCritical: false, vms: [vm] };
 }
 

@@ -55,6 +55,7 @@ const OF_CLUSTER = codes(
   "machine_waits",
   "machine_keeps_ending",
   "guest_failed",
+  "guest_not_stopped",
   "replication_degraded",
   "copies_differ",
   "copies_not_compared",

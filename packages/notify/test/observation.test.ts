@@ -101,6 +101,11 @@ it("the newest crash or restart of each VM is an event, and a shutdown is not", 
   expect(observe([], {}, { rows }).local).toMatchObject([{ key: "guest:db", event: "r/2", graceMs: 0 }]);
 });
 
+it("a forced stop is told at once", () => {
+  const rows = [row("VM_SHUTTING_DOWN", { vm: "db" }, 1), row("VM_ENDED_HARD", { vm: "db" }, 2)];
+  expect(observe([], {}, { rows }).local).toMatchObject([{ code: "VM_ENDED_HARD", vms: ["db"], graceMs: 0 }]);
+});
+
 it("a shutdown counts as notified once it is delivered, and both messages name the VMs that stay off", () => {
   const maintenance = { kind: "shutdown", id: "s", state: "running", text: "It is shut down.", hosts: [] };
   const during = observe([], {}, { staysOff: ["db"] }, { maintenance, nodes: [] } as unknown as Status);

@@ -1,7 +1,7 @@
 /** What an operator reads before confirming an action in the console. */
 import type { NodeId } from "@quorate/contracts";
 import { z } from "zod";
-import { type Action, commandLineOf } from "./actions.ts";
+import { type Action, commandLineOf, isForced } from "./actions.ts";
 import { groupPreview } from "./group-actions.ts";
 import type { VmLine, VmList, VmPlan } from "./vm/schema.ts";
 import { currentCopies, keptCopiesNotes } from "./vm/copy-texts.ts";
@@ -33,7 +33,11 @@ export interface PreviewInputs {
 }
 
 export function previewOf(action: Action, inputs: PreviewInputs): ActionPreview {
-  return { command: commandLineOf(action), typed: null, ...previewDetails(action, inputs) };
+  const preview = { command: commandLineOf(action), typed: null, ...previewDetails(action, inputs) };
+  if (!isForced(action) || !("vm" in action)) return preview;
+  const warning =
+    "Its guest is forced off instead of asked to shut down, as if its power were cut. It loses what it has not written yet.";
+  return { ...preview, effects: [...preview.effects, warning], typed: action.vm ?? null };
 }
 
 const PLAN_NEEDS_LOGIN = "Log in as an operator to see the plan.";

@@ -13,6 +13,8 @@ import { POLICY_FIELDS, policyOptions } from "./policy-action.ts";
 const Vm = z.string().min(1).max(255);
 const Duration = z.string().max(20);
 
+const Force = FlagField.optional().describe("Whether the guest is forced off instead of asked to shut down.");
+
 export const ActionSchema = z.discriminatedUnion("action", [
   z.strictObject({ action: z.literal("master.move"), node: NodeField }),
   z.strictObject({ action: z.literal("node.drain"), node: NodeField, for: Duration }),
@@ -24,10 +26,10 @@ export const ActionSchema = z.discriminatedUnion("action", [
     prio: z.coerce.number().int().min(0).max(PRIO_MAXIMUM),
   }),
   z.strictObject({ action: z.literal("vm.start"), vm: Vm }),
-  z.strictObject({ action: z.literal("vm.stop"), vm: Vm }),
-  z.strictObject({ action: z.literal("vm.restart"), vm: Vm }),
-  z.strictObject({ action: z.literal("vm.forget"), vm: Vm }),
-  z.strictObject({ action: z.literal("vm.move"), vm: Vm, node: NodeField }),
+  z.strictObject({ action: z.literal("vm.stop"), vm: Vm, force: Force }),
+  z.strictObject({ action: z.literal("vm.restart"), vm: Vm, force: Force }),
+  z.strictObject({ action: z.literal("vm.forget"), vm: Vm, force: Force }),
+  z.strictObject({ action: z.literal("vm.move"), vm: Vm, node: NodeField, force: Force }),
   z
     .strictObject({ action: z.literal("vm.policy"), vm: Vm, ...POLICY_FIELDS })
     .refine((fields) => policyOptions(fields).length > 0, "a policy or rule to set is needed"),
@@ -87,6 +89,10 @@ export type PlannedAction = Extract<
   { action: "vm.adopt" | "rebalance" | "node.reboot" | "config.restore" }
 >;
 
+export function isForced(action: Action): boolean {
+  return "force" in action && isSet(action.force);
+}
+
 export function isPlanned(action: Action): action is PlannedAction {
   return ["vm.adopt", "rebalance", "node.reboot", "config.restore"].includes(action.action);
 }
@@ -133,12 +139,23 @@ function argumentsOf(action: Action): string[] {
     case "node.prio":
       return ["node", "prio", String(action.node), String(action.prio)];
     case "vm.start":
+      return ["vm", "start", ...positional(action.vm)];
     case "vm.stop":
     case "vm.restart":
     case "vm.forget":
-      return ["vm", action.action.slice("vm.".length), ...positional(action.vm)];
+      return [
+        "vm",
+        action.action.slice("vm.".length),
+        ...(isForced(action) ? ["--force"] : []),
+        ...positional(action.vm),
+      ];
     case "vm.move":
-      return ["vm", "move", ...positional(action.vm, String(action.node))];
+      return [
+        "vm",
+        "move",
+        ...(isForced(action) ? ["--force"] : []),
+        ...positional(action.vm, String(action.node)),
+      ];
     case "vm.policy":
       return ["vm", "policy", ...policyOptions(action), ...positional(action.vm)];
     case "vm.define":

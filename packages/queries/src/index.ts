@@ -168,3 +168,4 @@ export { failbackText } from "./vm/failback-text.ts";
 export { openScreen, type RemoteScreen } from "./vm/screen.ts";
 export { fetchUnmanagedVms, type UnmanagedVms, UnmanagedVmsSchema } from "./vm/unmanaged.ts";
 export { type LeaseLapses, LeaseLapsesSchema, isNetworkLapse, readLeaseLapses } from "./lease-lapses.ts";
+export { stopNotes } from "./vm/stops.ts";

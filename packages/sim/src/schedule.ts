@@ -200,6 +200,8 @@ export type FaultKind =
   | { kind: "start-slow"; node: NodeRef; forUs: number }
   /** The host's guests keep running and writing after a request to shut down, until `forUs` has passed. */
   | { kind: "shutdown-slow"; node: NodeRef; forUs: number }
+  /** The host's guests ignore the requests to shut down that they get in this time. */
+  | { kind: "shutdown-ignored"; node: NodeRef; forUs: number }
   /**
    * The host's distributor and actuator restart as an older version, for good or until `forUs` has passed. It reports no
    * features and ignores the cluster's records, and no gate holds the writes of its VMs on NFS. Otherwise it runs the
@@ -248,8 +250,8 @@ export type Schedule = {
   relocateAfterUs?: number;
   /** The setting `machines.boot_grace`. The default is three seconds. */
   bootGraceUs?: number;
-  /** The setting `machines.shutdown_grace`. The default is one second. */
-  shutdownGraceUs?: number;
+  /** The setting `machines.shutdown_grace`. The default is one second. With null it is not set, and no host may stop. */
+  shutdownGraceUs?: number | null;
   /** Sorted by time. Actions after the end of the fault phase are ignored. */
   actions: FaultAction[];
 };

@@ -74,6 +74,7 @@ describe("virtual machines in the simulated world", () => {
     "nfs-slow-start",
     "nfs-slow-mount",
     "nbd-slow-shutdown",
+    "nbd-ignored-shutdown",
     "nbd-reset-start",
     "san-late-step",
     "nfs-hung-shutdown",

@@ -4,7 +4,7 @@ import { spanMs } from "@quorate/corosync-conf";
 import { ownUnit } from "./stop-request.ts";
 
 /** The limit if systemd's cannot be read, or does not apply. It equals that of the packaged unit. */
-const USUAL_LIMIT_MS = 15 * 60_000;
+const USUAL_LIMIT_MS = 28 * 60_000;
 const ASK_LIMIT_MS = 2000;
 
 /** Returns the unit's current TimeoutStopSec, after which systemd kills this process during a stop. */

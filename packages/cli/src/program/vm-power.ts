@@ -11,6 +11,7 @@ import { type SetAction, withNodeOptions } from "./registration.ts";
 interface Flags {
   all?: boolean;
   wait?: boolean;
+  force?: boolean;
   timeout?: number;
   json?: boolean;
 }
@@ -22,21 +23,16 @@ const STATE_COMMANDS = [
 
 /** Adds `quorate vm start`, `stop`, `restart` and `hold`. */
 export function addPowerCommands(vm: Command, output: Output, setAction: SetAction): void {
-  const waitOptions = ({ timeout = DEFAULT_WAIT_MS, json }: Flags): WaitOptions => ({
-    limitMs: timeout,
-    progress: (text) => {
-      if (json !== true) output.write(text);
-    },
-  });
   for (const [name, wanted, description] of STATE_COMMANDS) {
     const command = withNodeOptions(vm.command(name).description(description), "act")
       .argument("[name...]")
       .option("--all", "all VMs, on all hosts")
       .option("--wait", `return only when they are ${wanted === "running" ? "ready" : "stopped"}`)
       .addOption(timeoutOption("like --wait, for at most this long").implies({ wait: true }));
+    if (wanted === "stopped") command.addOption(forceOption().implies({ wait: true }));
     setAction(command, (options) => {
       const flags = command.opts<Flags>();
-      const wait = flags.wait === true ? waitOptions(flags) : null;
+      const wait = flags.wait === true ? waitOptions(flags, output) : null;
       return startOrStop(options, command.args, { wanted, all: flags.all === true, wait });
     });
   }
@@ -45,10 +41,14 @@ export function addPowerCommands(vm: Command, output: Output, setAction: SetActi
     .description("restart VMs with their current definitions, one at a time, and wait until each is ready")
     .argument("[name...]")
     .option("--all", "all VMs that should run, on all hosts")
-    .addOption(timeoutOption("how long to wait for each VM"));
+    .addOption(timeoutOption("how long to wait for each VM"))
+    .addOption(forceOption());
   setAction(restarting, (options) => {
     const flags = restarting.opts<Flags>();
-    return restartVms(options, restarting.args, { all: flags.all === true, wait: waitOptions(flags) });
+    return restartVms(options, restarting.args, {
+      all: flags.all === true,
+      wait: waitOptions(flags, output),
+    });
   });
   const holding = withNodeOptions(vm.command("hold"), "act")
     .summary("run qemu-img on a stopped VM's disks")
@@ -62,7 +62,21 @@ export function addPowerCommands(vm: Command, output: Output, setAction: SetActi
   });
 }
 
-function timeoutOption(description: string): Option {
+export function waitOptions(
+  { timeout = DEFAULT_WAIT_MS, force = false, json }: Flags,
+  output: Output,
+): WaitOptions {
+  const progress = (text: string) => {
+    if (json !== true && text !== "") output.write(text);
+  };
+  return { limitMs: timeout, force, progress };
+}
+
+export function forceOption(when = ""): Option {
+  return new Option("--force", `${when}force the guest off, as if its power were cut`);
+}
+
+export function timeoutOption(description: string): Option {
   const text = `${description} (default: ${durationText(DEFAULT_WAIT_MS)})`;
   return new Option("--timeout <time>", text).argParser(timeLimit);
 }

@@ -22,7 +22,7 @@ import { canAsk, confirm } from "../prompt.ts";
 import { addReplication } from "./replication.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 import { addPolicy } from "./rules.ts";
-import { addPowerCommands } from "./vm-power.ts";
+import { addPowerCommands, forceOption, timeoutOption, waitOptions } from "./vm-power.ts";
 
 /** Adds `quorate vm` and `quorate plan`. */
 export function addVms(program: Command, output: NamingOutput, setAction: SetAction): void {
@@ -102,14 +102,21 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
     .summary("shut a VM down and stop managing it")
     .description("shut a VM down and stop managing it; `quorate vm release` leaves it running")
     .argument("<name>")
-    .option("--yes", "do not ask for confirmation at a terminal");
+    .option("--yes", "do not ask for confirmation at a terminal")
+    .addOption(timeoutOption("how long to wait for its shutdown"))
+    .addOption(forceOption());
   setAction(forgetting, (options) =>
-    forgetVm(options, forgetting.args[0] ?? "", async (plan, declined) => {
-      // Released versions never asked, so scripts give no --yes.
-      const isScript = options.json === true || !canAsk(output);
-      if (!isScript && forgetting.opts<{ yes?: boolean }>().yes !== true)
-        await confirm(output, {}, plan, declined);
-    }),
+    forgetVm(
+      options,
+      forgetting.args[0] ?? "",
+      waitOptions(forgetting.opts(), output),
+      async (plan, declined) => {
+        // Released versions never asked, so scripts give no --yes.
+        const isScript = options.json === true || !canAsk(output);
+        if (!isScript && forgetting.opts<{ yes?: boolean }>().yes !== true)
+          await confirm(output, {}, plan, declined);
+      },
+    ),
   );
   const releasing = withNodeOptions(vm.command("release"), "act")
     .summary("hand VMs back to libvirt, without a restart")
@@ -149,7 +156,9 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
       "--bandwidth <MiB/s>",
       "limit for this live migration; 0 for none (default: migration_bandwidth)",
       wholeNumber(0, MIGRATION_BANDWIDTH_MAXIMUM),
-    );
+    )
+    .addOption(timeoutOption("how long to wait while nothing happens"))
+    .addOption(forceOption("in a move by restart, "));
   setAction(moving, (options) => {
     const progress = (text: string) => {
       if (options.json !== true) output.write(text);
@@ -158,7 +167,7 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
   });
   const cancelling = withNodeOptions(vm.command("cancel"), "act")
     .summary("cancel a VM's live migration")
-    .description("cancel a VM's live migration; the VM runs on where it is")
+    .description("cancel a VM's live migration or move by restart; the VM runs on where it is")
     .argument("<name>");
   setAction(cancelling, (options) => cancelMove(options, cancelling.args[0] ?? ""));
   addPolicy(vm, output, setAction);

@@ -178,6 +178,10 @@ instance     on node 2, running
     expect(JSON.parse(out)).toMatchObject({ machines: [{ vm: "web", confirmedCurrent: true }] });
     expect(requests).toMatchObject([{ vm: "web", to: 4, directory: "/images" }]);
     expect((await quorate("vm", "show", "web")).out).toContain("on node 4: current");
+    // The command would wait for the shutdown of a VM that runs.
+    own = { ...own, reports: own.reports.map((each) => ({ ...each, copies: [] })), table: [] };
+    for (const each of own.reports.flatMap(({ records }) => records))
+      Object.assign(each, { wanted: "stopped", released: { to: null } });
     expect((await quorate("vm", "forget", "web")).out).toContain("The current copy is on node 2");
   });
 

@@ -25,20 +25,21 @@ let vms: string[];
 let configuration: string;
 let hasQuorum: "yes" | "no";
 let features: string[];
+let silent: number[];
 
 beforeEach(async () => {
   node = new LocalBus();
   await node.start();
   bus = await node.connect(4);
   [vms, configuration, hasQuorum] = [["a", "b", "c"], WITH_VMS, "yes"];
-  features = ["vm-rules"];
+  [features, silent] = [["vm-rules"], []];
   bus.serve("failover-actuator", "machines", () => {
     const records = vms.map((vm) => record(vm));
     const reports = [report(2, [], []), report(4, records, vms), report(8, [], [])].map((each) => ({
       ...each,
       features,
     }));
-    return known({ reports, table: [], blocked: [], recorded: [] });
+    return known({ reports, table: [], blocked: [], recorded: [], silent });
   });
   bus.serve("quorum-evaluator", "status", () => ({ quorum: { ...quorum, leader: 4, quorate: hasQuorum } }));
   bus.serve("config-distributor", "status", () => {
@@ -223,6 +224,7 @@ describe("restore", () => {
 
 it("vm forget succeeds if the request without an answer has forgotten the VM", async () => {
   let isForgotten = false;
+  silent = [4];
   bus.serve("failover-actuator", "machine-wish", () => {
     if (isForgotten) throw new QuorateError("MACHINE_UNKNOWN", "Quorate manages no VM a.", "");
     isForgotten = true;

@@ -59,9 +59,10 @@ it.each(["release", "unprotect"])("vm %s on a slave names the host that is away"
 it("vm forget asks before it shuts a VM down, but not for one that is off, and not in a script", async () => {
   const decline = (plan: string) => Promise.reject(new Error(plan));
   const paths = { runDir: node.where[1] ?? "" };
-  await expect(forgetVm(paths, "web", decline)).rejects.toThrow(mentioning("quorate vm release web"));
+  const wait = { limitMs: 1000, progress: () => {} };
+  await expect(forgetVm(paths, "web", wait, decline)).rejects.toThrow(mentioning("quorate vm release web"));
   expect(commands).toEqual([]);
-  await forgetVm(paths, "old", decline);
-  await quorate("vm", "forget", "web");
+  await forgetVm(paths, "old", wait, decline);
+  await quorate("vm", "forget", "web", "--timeout", "1ms");
   expect(commands).toEqual(["old", "web"]);
 });

@@ -1,5 +1,5 @@
 /** What `vm restart`, `--wait` and `vm uri` do when the cluster refuses, is slow, or gets other commands. */
-import { EXIT_CODES, QuorateError, type VmRecord } from "@quorate/contracts";
+import { EXIT_CODES, type ForcedStop, QuorateError, VM_FEATURES, type VmRecord } from "@quorate/contracts";
 import { revisionDigest } from "@quorate/corosync-conf";
 import type { KnownVms } from "@quorate/queries";
 import { GIVEN, known, record, report } from "@quorate/queries/test/vm-fixture";
@@ -18,6 +18,8 @@ let refused: string | null;
 let slow: string | null;
 let extra: Partial<KnownVms>;
 let afterAnswer: () => void;
+let forcedOff: ForcedStop[];
+let features: string[];
 
 beforeEach(async () => {
   node = new LocalBus();
@@ -25,6 +27,7 @@ beforeEach(async () => {
   const bus = await node.connect(4);
   wanted = new Map(Object.entries({ a: "running", b: "running", off: "stopped" } as const));
   [stored, refused, slow, extra, afterAnswer] = [[], null, null, {}, () => undefined];
+  [forcedOff, features] = [[], [...VM_FEATURES]];
   bus.serve("failover-actuator", "machines", () => {
     const running = [...wanted.keys()].filter((vm) => wanted.get(vm) === "running" || vm === slow);
     const records = [...wanted].map(([vm, state]) =>
@@ -36,7 +39,13 @@ beforeEach(async () => {
     const copies = own.copies.map((each) =>
       isRestarted(each.vm) ? { ...each, placement: { term: 4, number: 1 } } : each,
     );
-    return known({ reports: [{ ...own, copies }], table: [], blocked: [], recorded: [], ...extra });
+    return known({
+      reports: [{ ...own, copies, forcedOff, features }],
+      table: [],
+      blocked: [],
+      recorded: [],
+      ...extra,
+    });
   });
   bus.serve("failover-actuator", "machine-restart-instance", ({ vm }) => {
     if (vm === refused) throw new QuorateError("UNSAFE", "No room.", "");
@@ -46,6 +55,10 @@ beforeEach(async () => {
   bus.serve("failover-actuator", "machine-wish", ({ vm, wanted: state }) => {
     if (state !== null) wanted.set(vm, state);
     stored.push(`${vm} ${state}`);
+    return {};
+  });
+  bus.serve("failover-actuator", "machine-force-off", ({ vm, placement }) => {
+    [slow, forcedOff] = [null, [{ vm, placement, message: `${vm} is being forced off.` }]];
     return {};
   });
   bus.serve("quorum-evaluator", "status", () => ({ quorum: { ...quorum, leader: 4 } }));
@@ -108,6 +121,34 @@ it("keeps a stop after a timeout, and withdraws it only without --wait", async (
   expect((await vm("start", "a", "--wait")).error.code).toBe("MACHINE_BUSY");
   expect(stored).toEqual(["a stopped"]);
   expect((await runProgram("vm", "start", "a", ...node.where)).out).toMatch(/^a had not stopped yet/);
+});
+
+it.each(["stop", "restart", "forget"])(
+  "%s forces a guest off only with --force, and says so",
+  async (command) => {
+    slow = "a";
+    expect((await vm(command, "a", "--timeout", "1ms")).error.message).toMatch(
+      /still runs|not shut down yet/,
+    );
+    expect([forcedOff, stored.includes("a undefined")]).toEqual([[], false]);
+    expect(await vm(command, "a", "--force")).toMatchObject({ exit: 0, forced: true });
+    expect(stored.includes("a undefined")).toBe(command === "forget");
+  },
+);
+
+it("does not tell of a forced stop from before the command", async () => {
+  forcedOff = [{ vm: "a", placement: { term: 1, number: 1 }, message: "a is being forced off." }];
+  expect(await vm("stop", "a", "--wait")).toEqual({ exit: 0, vm: "a", node: 4, wanted: "stopped" });
+});
+
+it("says beforehand that a shutdown_grace or an older host will force the guest off", async () => {
+  extra = { shutdownGraceMs: 120_000 };
+  expect((await runProgram("vm", "stop", "a", ...node.where)).out).toMatch(/a is forced off .* 2 min/);
+  [extra, features, stored] = [{}, [], []];
+  expect([(await vm("stop", "b", "--force")).error.code, stored]).toEqual(["UNSAFE", []]);
+  expect((await runProgram("vm", "stop", "b", ...node.where)).out).toMatch(
+    /older version, which forces b off/,
+  );
 });
 
 it("ends a wait that another command has overruled", async () => {

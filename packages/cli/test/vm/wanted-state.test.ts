@@ -39,6 +39,7 @@ it("says how to end a guest that does not shut down", () => {
   const reports = known().reports.map((each) => ({
     ...each,
     records: each.records.map((record) => ({ ...record, wanted: "stopped" as const })),
+    copies: each.copies.map((instance) => ({ ...instance, stopping: {} })),
   }));
-  expect(reason("web", "stopped", known({ reports }))).toContain("virsh destroy web");
+  expect(reason("web", "stopped", known({ reports }))).toContain("quorate vm stop --force web");
 });

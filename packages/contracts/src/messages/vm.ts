@@ -78,6 +78,11 @@ export const InstanceReportSchema = z.object({
   /** What shows that the VM is being backed up. It is looked for only when a move is ordered, which then waits. */
   backup: z.string().optional(),
   health: GuestHealthSchema.optional(),
+  /**
+   * The guest is being asked to shut down. With `hasLimit` it is forced off if it takes too long. Otherwise it `isOverdue`
+   * after five minutes.
+   */
+  stopping: z.object({ hasLimit: z.boolean().optional(), isOverdue: z.boolean().optional() }).optional(),
   /** How often libvirt has reset the guest after a panic or a hang within the last hour. */
   resets: z.int().min(1).optional(),
   /** With `starting`: the start waits for other guests on this host to boot (`starts_per_node`). */
@@ -127,6 +132,10 @@ export const InstanceFailureSchema = z.object({
 });
 export type InstanceFailure = z.infer<typeof InstanceFailureSchema>;
 
+/** An instance that its host has forced off in the course of a stop. */
+const ForcedStopSchema = z.object({ vm: VmIdSchema, placement: PlacementNameSchema, message: z.string() });
+export type ForcedStop = z.infer<typeof ForcedStopSchema>;
+
 /** A VM's recent failures, as a master has counted them. The hosts share no clock, so times are ages. */
 const ReportedRestartsSchema = z.object({
   vm: VmIdSchema,
@@ -166,6 +175,8 @@ export const VmReportSchema = z.object({
   /** Nothing is left of these VMs under the placement in their record, but the disk does not take that release (ADR 108). */
   unsavedReleases: z.array(VmIdSchema).optional(),
   failures: z.array(InstanceFailureSchema),
+  /** The forced stops of the last minute. */
+  forcedOff: z.array(ForcedStopSchema).optional(),
   memoryMib: z.int().min(0),
   /** The part of `memoryMib` that the host uses itself, without guests and caches. 1.1.0 does not report it. */
   hostUseMib: z.int().min(0).optional(),
@@ -272,6 +283,8 @@ export const VmOrderSchema = z.discriminatedUnion("kind", [
     vm: VmIdSchema,
     placement: PlacementNameSchema,
     mark: MoveMarkSchema.optional(),
+    /** The guest is restarted by `on_failure: restart`, so it is forced off if it does not shut down. */
+    hasFailed: z.boolean().optional(),
   }),
   /**
    * The host does not own the VM. With `forget` it also drops its outdated record, because the owner is known to store

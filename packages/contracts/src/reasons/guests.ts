@@ -34,7 +34,7 @@ export const GUEST_DECISIONS = {
   VM_GUEST_RESTARTED: {
     weight: "important",
     headline: 56,
-    rule: "With `on_failure: restart`, a failed guest is restarted, on its host if that may take it. After a failed probe it is first asked to shut down, and has `shutdown_grace` for that.",
+    rule: "With `on_failure: restart`, a failed guest is restarted, on its host if that may take it. After a failed probe it is first asked to shut down, and has `shutdown_grace` for that, or else 60 s.",
     otherwise: "With `on_failure: report` it would only have been reported.",
   },
   VM_RESTART_HELD: {

@@ -72,6 +72,11 @@ export const STATUS_FINDINGS = {
     rule: "A running guest has failed its probe for `probe_timeout`, or has not passed it within `probe_grace`.",
     otherwise: "It ends when the probe passes or is removed, or the VM is restarted or stopped.",
   },
+  guest_not_stopped: {
+    weight: "notable",
+    rule: "A guest has been asked to shut down for five minutes, and nobody has allowed Quorate to force it off.",
+    otherwise: "It ends when the guest is off, or the stop is withdrawn.",
+  },
   replication_degraded: {
     weight: "notable",
     rule: "A VM with replicated disks has fewer than two copies that are known to be current.",

@@ -378,14 +378,18 @@ export const VM_DECISIONS = {
   },
   VM_SHUTTING_DOWN: {
     weight: "notable",
-    rule: "The guest is asked to shut down (ACPI) and gets `shutdown_grace` for it, or less if its host must stop sooner.",
+    rule: "The guest is asked to shut down (ACPI) until it does. Its time is limited only by a `shutdown_grace` that is set, by `on_failure: restart`, and by a host that must stop.",
     otherwise: "If nobody had stopped the VM or its host, it would have kept running.",
+  },
+  VM_STOP_WITHDRAWN: {
+    weight: "notable",
+    rule: "A guest is no longer asked to shut down once it is to run after all. If it powers off within an hour, it is started again.",
+    otherwise: "Without that, it would have been asked until it shut down.",
   },
   VM_ENDED_HARD: {
     weight: "important",
-    rule: "A guest that has not shut down in time is killed, as if its power were cut.",
-    otherwise:
-      "If the guest had reacted to ACPI, or `shutdown_grace` were longer, it would have shut down cleanly.",
+    rule: "A guest is forced off, as if its power were cut, by `--force`, after a `shutdown_grace` that is set, by `on_failure: restart`, or if its host must stop. So is one that is to stop and has panicked.",
+    otherwise: "If the guest had reacted to ACPI in time, it would have shut down cleanly.",
   },
   VM_STRANDED: {
     weight: "important",

@@ -174,8 +174,8 @@ export const VmRecordSchema = z.object({
   /** The guest was paused outside Quorate when its live migration began, so the target pauses it again. */
   migratesPaused: z.boolean().optional(),
   /**
-   * The instance of this placement was shutting down when a start was ordered. A later incarnation must not take its end for
-   * the guest's own decision.
+   * The instance of this placement was being asked to shut down when that was withdrawn. For an hour, its end is not
+   * taken for the guest's own decision.
    */
   restartsAfter: PlacementNameSchema.optional(),
   /**

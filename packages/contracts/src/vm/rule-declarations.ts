@@ -150,6 +150,16 @@ export const VM_RULES = {
     label: "If it shuts down",
     form: { choices: { restart: "start it again", "stay-off": "leave it off" } },
   },
+  shutdownGraceMs: {
+    key: "shutdown_grace",
+    type: { ...DURATION, secondsBelow: 2000 },
+    defaultDescription: "`machines.shutdown_grace`",
+    description: "How long the guest may take to shut down before it is forced off.",
+    tradeOff: "A guest that is forced off loses what it has not written yet.",
+    help: "force it off if its shutdown takes longer",
+    label: "Forced off after",
+    form: false,
+  },
   hosts: {
     key: "hosts",
     type: { kind: "nodes", isOrdered: false },

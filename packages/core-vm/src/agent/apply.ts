@@ -6,6 +6,7 @@ import { killKey, takeKilled } from "./blocked.ts";
 import { applyClose, applyGatesSeen, applyRenewed } from "./gate-outcomes.ts";
 import { notePauseEnd, takeClock } from "./guest-clock.ts";
 import { noteBoot, takeProbe } from "./guest-health.ts";
+import { takeAsked } from "./guest-stop.ts";
 import { cancellationOf } from "./migration.ts";
 import { applyInstancesSeen, keepPaused, setGone, setInstance } from "./observe.ts";
 import type { VmOperation, VmOutcome } from "./operations.ts";
@@ -24,6 +25,8 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
   // A failed look is no problem of its own: the move that follows shows whether libvirt works.
   if (operation.step.kind === "check-backup")
     return takeBackup(context, operation.step.vm, outcome.kind === "backup-seen" ? outcome.sign : undefined);
+  if (operation.step.kind === "shutdown-copy")
+    return takeAsked(context, factsFor(state, operation.step.vm), outcome);
   if (outcome.kind === "failed") {
     // A migration that this host cancelled does not count as a failed step.
     const cancellation = cancellationOf(state, operation);
@@ -37,7 +40,6 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
     case "done":
       if ("vm" in operation.step && key === killKey(operation.step.vm))
         return takeKilled(context, operation.step.vm);
-      if (outcome.forced === true) noteForced(context, operation);
       return applyDone(context, operation);
     case "not-started":
       return setGone(context, factsFor(state, outcome.vm));
@@ -83,6 +85,7 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "join-storage":
     case "probe-guest":
     case "check-backup":
+    case "shutdown-copy":
       // A plain "done" changes nothing for these steps. The end of a migration comes with the outcome of
       // `migrate-copy`.
       return;
@@ -137,13 +140,11 @@ function applyDone(context: VmContext, operation: VmOperation): void {
       return step.pausesAgain === true ? keepPaused(context, factsFor(context.state, step.vm)) : undefined;
     case "pause-copy":
       return setInstance(context, step.vm, "paused");
-    case "destroy-copy":
-    case "shutdown-copy": {
+    case "destroy-copy": {
       const facts = factsFor(context.state, step.vm);
       if (facts.instance === null) return;
       setInstance(context, step.vm, "ended");
-      // A guest that shut down cleanly may still leave something behind, so it is destroyed as well.
-      facts.destroyed = step.kind === "destroy-copy";
+      facts.destroyed = true;
       return;
     }
     case "migrate-copy": {
@@ -156,14 +157,6 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     default:
       assertNever(step);
   }
-}
-
-function noteForced(context: VmContext, { step }: VmOperation): void {
-  if (step.kind !== "shutdown-copy") return;
-  const { vm } = step;
-  const seconds = Math.round(step.graceUs / 1_000_000);
-  const message = `${vm} had not shut down within ${seconds} s and was killed, as if its power had been cut.`;
-  context.recordReason("VM_ENDED_HARD", message, { vm, seconds });
 }
 
 function applyFailed(context: VmContext, operation: VmOperation, error: StepError): void {

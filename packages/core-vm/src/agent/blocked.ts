@@ -1,6 +1,6 @@
 /**
  * Steps that hang behind a closed gate. Some storage clients retry their requests until the gate opens again, and a start,
- * a pause, a resume or a live migration waits for those. A guest cannot shut down without its disk either.
+ * a pause, a resume or a live migration waits for those.
  */
 import type { Reason } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
@@ -9,7 +9,7 @@ import type { VmFacts } from "./facts.ts";
 import { factsFor, type VmContext, type VmHostState } from "./state.ts";
 import { orderInterruption } from "./interrupt.ts";
 
-/** A start and a shutdown are left to their timeouts: one may be installing firmware files, the other may still succeed. */
+/** A start is left to its timeout, because it may be installing firmware files. */
 const KILLABLE: readonly VmStep["kind"][] = ["pause-copy", "migrate-copy", "receive-copy"];
 
 export function hasStep({ operations }: VmHostState, { vm }: VmFacts): boolean {

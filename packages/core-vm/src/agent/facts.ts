@@ -4,6 +4,7 @@ import type {
   InstanceCondition,
   InstanceFailure,
   InstanceState,
+  Issuer,
   NodeId,
   PlacementName,
   StorageFence,
@@ -15,6 +16,20 @@ import { samePlacement } from "../placement.ts";
 import type { HealthFacts } from "./guest-facts.ts";
 import type { ProgressHistory } from "./migration-progress.ts";
 import type { GuestFault } from "./operations.ts";
+
+/** A guest that is being asked to shut down. */
+export interface GuestStop {
+  readonly placement: PlacementName;
+  /** When the guest's time began. */
+  readonly sinceUs: number;
+  readonly askAtUs: number;
+  /** libvirt has accepted a request. */
+  readonly wasAsked: boolean;
+  /** It is restarted by `on_failure: restart`. */
+  readonly hasFailed: boolean;
+  /** The node's brief stop no longer waits for it. */
+  readonly staysBehind?: true;
+}
 
 export interface VmFacts {
   vm: VmId;
@@ -101,8 +116,11 @@ export interface VmFacts {
   toolStart?: { readonly hasRun: boolean } | undefined;
   /** How many times in a row QEMU was found to have paused the VM by itself, and when it last did. */
   relapses: { times: number; atUs: number; isExpected?: boolean } | null;
-  /** Since when such pauses have held up the present order to stop, and when its grace period ends. */
-  stalledStop?: { sinceUs: number; untilUs: number } | undefined;
+  stop?: GuestStop | undefined;
+  /** When the last stop of this instance was withdrawn. */
+  withdrawnAtUs?: number | undefined;
+  /** An operator's request to force the instance of this placement off, once it is to stop. */
+  force?: { placement: PlacementName; by: Issuer | undefined; untilUs: number };
   /** The instance of this placement was paused for lack of space, and has since run only to try again. */
   full?: { disk: FullDisk; placement: PlacementName; sinceUs: number; lastAtUs: number } | undefined;
   /** Until this time QEMU may still be reconnecting to its storage, because the gate was closed while it ran. */

@@ -91,7 +91,7 @@ function hasGuest({ instance, record }: VmFacts): boolean {
 /** A guest that is paused, cut off, migrating or shutting down may fail its probe through no fault of its own. */
 function isObservable({ state }: VmContext, facts: VmFacts): boolean {
   const { instance, confirmed, open } = facts;
-  if (instance?.state !== "running" || hasStep(state, facts)) return false;
+  if (instance?.state !== "running" || hasStep(state, facts) || facts.stop !== undefined) return false;
   return open.network && samePlacement(confirmed, instance.placement);
 }
 

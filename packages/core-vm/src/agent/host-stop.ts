@@ -1,11 +1,8 @@
-import type { VmOrder } from "@quorate/contracts";
+import { rulesOf, type VmId, type VmOrder } from "@quorate/contracts";
 import { isHold, isUnprotected, runsUnprotected, type VmFacts } from "./facts.ts";
 import { leaseEndUs, leaseVerdict, INSPECT_KEY, type VmHostState, type VmContext } from "./state.ts";
-import { killKey } from "./blocked.ts";
-import { instanceKey } from "./operations.ts";
 import { reliesOnWatchdog } from "../placement.ts";
 import { failureOf, waitsUntil } from "@quorate/core-step";
-import { orderInterruption } from "./interrupt.ts";
 import { activeVms } from "./idle.ts";
 
 /** The process that stops this host repeats its request. If it has not done so for this long, the stop is abandoned. */
@@ -17,6 +14,10 @@ const STOP_REQUEST_TTL_US = 10_000_000;
 const ACKNOWLEDGE_TOKENS = 5;
 /** The time reserved after the guest has ended, to close its gate, reset its connections and store its record. */
 const AFTER_GUEST_US = 3_000_000;
+/** The time of a guest whose host must go down, unless `shutdown_grace` is set. libvirt-guests allows as much. */
+export const HOST_STOP_GRACE_US = 300_000_000;
+/** The time reserved for cancelling a live migration, so that the guest still has all of its own. */
+const CANCEL_US = 10_000_000;
 /** Without a quorum no VM can be migrated or shut down. The host waits this long for the quorum to return. */
 const CUT_OFF_FOR_US = 10_000_000;
 /**
@@ -29,26 +30,36 @@ export interface LeaveRequest {
   readonly leftUs: number;
   readonly keepsLocal?: boolean | undefined;
   readonly stopsCluster?: boolean | undefined;
+  readonly canWait?: boolean | undefined;
 }
 
 export function beginToLeave(
   context: VmContext,
-  { leftUs, keepsLocal = false, stopsCluster }: LeaveRequest,
+  { leftUs, keepsLocal = false, stopsCluster, canWait = false }: LeaveRequest,
 ): void {
   const { state, nowUs } = context;
   const known = state.leaving;
   const expiresAtUs = nowUs + STOP_REQUEST_TTL_US;
   const endUs = nowUs + leftUs;
   const ofCluster = stopsCluster === true && { stopsCluster, keepsLocal: false };
-  if (known !== null) {
+  // A stop that cannot wait replaces one that can.
+  if (known !== null && (known.canWait !== true || canWait)) {
     state.leaving = { ...known, ...ofCluster, expiresAtUs, endUs: Math.min(known.endUs, endUs) };
     return;
   }
-  state.leaving = { sinceUs: nowUs, endUs, expiresAtUs, acknowledgedAtUs: nowUs, keepsLocal, ...ofCluster };
+  state.leaving = {
+    sinceUs: nowUs,
+    endUs,
+    expiresAtUs,
+    acknowledgedAtUs: nowUs,
+    keepsLocal,
+    ...ofCluster,
+    ...(canWait && { canWait }),
+  };
   const some = Object.values(state.vms).some(
     (facts) => (facts.instance?.placement ?? null) !== null && !isUnprotected(facts),
   );
-  if (!some || stopsCluster === true) return;
+  if (!some || stopsCluster === true || canWait) return;
   const seconds = Math.round(leftUs / 1_000_000);
   const staysText = keepsLocal
     ? "; those that cannot be live-migrated keep running until it is back, but soon lose network and shared storage"
@@ -65,43 +76,25 @@ export function endLeaving(context: VmContext): void {
   context.recordReason("HOST_STAYS", message);
 }
 
-/** Returns how long a guest may take to shut down if it is asked now. */
-export function graceUs({ state: { config, leaving }, nowUs }: VmContext): number {
-  if (leaving === null) return config.shutdownGraceUs;
-  return Math.max(0, Math.min(config.shutdownGraceUs, leaving.endUs - AFTER_GUEST_US - nowUs));
+/** Returns the `shutdown_grace` that an administrator has set for the VM or the cluster, or null. */
+export function shutdownGraceOf({ config }: VmHostState, vm: VmId): number | null {
+  const ownMs = rulesOf(config.rules, vm)?.shutdownGraceMs;
+  return ownMs === undefined ? config.shutdownGraceUs : ownMs * 1000;
 }
 
-/** Destroys a guest that was given its time before a shutdown of the cluster made the deadline earlier. */
-export function enforceDeadline(context: VmContext, { vm }: VmFacts): void {
-  const { leaving, operations } = context.state;
-  const operation = operations[instanceKey(vm)];
-  if (leaving?.stopsCluster !== true || operation?.step.kind !== "shutdown-copy" || operation.overtaken)
-    return;
-  const isLate = operation.startedAtUs + operation.step.graceUs > leaving.endUs - AFTER_GUEST_US / 2;
-  if (!isLate || waitsUntil(context, leaving.endUs - AFTER_GUEST_US)) return;
-  const seconds = Math.round((context.nowUs - operation.startedAtUs) / 1_000_000);
-  const message = `${vm} has not shut down within ${seconds} s and is being killed, because its host must be off soon.`;
-  const reason = { code: "VM_ENDED_HARD" as const, message, facts: { seconds } };
-  orderInterruption(context, killKey(vm), { kind: "destroy-copy", vm, reason });
+/** Returns when the stop of this host can wait no longer for a guest that was asked at `askedAtUs`, or null. */
+export function hostDeadlineUs(state: VmHostState, facts: VmFacts, askedAtUs: number): number | null {
+  const { leaving } = state;
+  if (leaving === null || leaving.canWait === true || staysBehind(state, facts)) return null;
+  const lastUs = leaving.endUs - AFTER_GUEST_US;
+  if (leaving.stopsCluster === true || shutdownGraceOf(state, facts.vm) !== null) return lastUs;
+  // The rest of the time belongs to libvirt-guests, which shuts the unmanaged VMs down afterwards.
+  return Math.min(lastUs, Math.max(askedAtUs, leaving.sinceUs) + HOST_STOP_GRACE_US);
 }
 
-/**
- * Destroys a guest that is to stop, once disk errors have kept it from shutting down for the whole grace period. libvirt refuses
- * to ask a paused guest. Returns whether that time is up.
- */
-export function forceOffIfPausedByErrors(context: VmContext, facts: VmFacts): boolean {
-  const { vm, instance, relapses } = facts;
-  const keepsPausing = relapses !== null && relapses.times >= 2 && relapses.isExpected !== true;
-  if (!keepsPausing) facts.stalledStop = undefined;
-  if (!keepsPausing || instance?.state !== "paused" || instance.held === true) return false;
-  facts.stalledStop ??= { sinceUs: context.nowUs, untilUs: context.nowUs + graceUs(context) };
-  // Only a retry that fails after that time shows that the storage has not recovered meanwhile.
-  if (relapses.atUs < facts.stalledStop.untilUs && graceUs(context) > 0) return false;
-  const seconds = Math.round((context.nowUs - facts.stalledStop.sinceUs) / 1_000_000);
-  const message = `${vm} has not shut down within ${seconds} s and is being killed, because disk errors keep pausing it.`;
-  const reason = { code: "VM_ENDED_HARD" as const, message, facts: { seconds } };
-  orderInterruption(context, instanceKey(vm), { kind: "destroy-copy", vm, reason });
-  return true;
+/** Whether only the node stops, briefly, so that a guest which has not shut down need not be forced off. */
+export function mayBeLeftRunning({ leaving }: VmHostState, facts: VmFacts): boolean {
+  return leaving?.keepsLocal === true && !mayNeedWatchdog(facts);
 }
 
 /**
@@ -111,18 +104,22 @@ export function forceOffIfPausedByErrors(context: VmContext, facts: VmFacts): bo
  */
 export function orderWhileLeaving(context: VmContext, facts: VmFacts, order: VmOrder): VmOrder | null {
   const { vm, instance } = facts;
-  const { leaving, config } = context.state;
+  const { leaving } = context.state;
   if (leaving === null || (order.kind !== "run" && order.kind !== "migrate")) return order;
   if (isHold(facts)) return { kind: "stop", vm, placement: order.placement };
   // A VM that stays behind is no longer migrated, because the node may leave at any moment.
   if (staysBehind(context.state, facts)) return order.kind === "migrate" ? null : order;
+  // A new master knows nothing of a shutdown that has begun.
+  if (facts.stop !== undefined && !leaving.keepsLocal)
+    return { kind: "stop", vm, placement: order.placement };
   // A VM that has just arrived or is starting has to run before it can be asked to shut down.
   if (instance === null || instance.state === "incoming-complete" || instance.state === "starting")
     return order;
   if (leaving.keepsLocal && instance.state === "migrating") return orderWhileMoving(context, facts, order);
   // At least half of the time is reserved for migrations.
   const spanUs = leaving.endUs - leaving.sinceUs;
-  const lastUs = leaving.endUs - Math.min(config.shutdownGraceUs + AFTER_GUEST_US, spanUs / 2);
+  const guestUs = shutdownGraceOf(context.state, vm) ?? HOST_STOP_GRACE_US + CANCEL_US;
+  const lastUs = leaving.endUs - Math.min(guestUs + AFTER_GUEST_US, spanUs / 2);
   const acknowledgeByUs = leaving.acknowledgedAtUs + ACKNOWLEDGE_TOKENS * context.timing.tokenUs;
   if (waitsUntil(context, Math.min(lastUs, acknowledgeByUs))) return order;
   // A master that ignores this host's stop would not wait for its return either, so the VM is shut down then too.
@@ -152,6 +149,7 @@ export function staysBehind({ leaving, orders }: VmHostState, facts: VmFacts): b
   if (!leaving.keepsLocal) return false;
   const { vm, record, instance } = facts;
   const order = orders[vm]?.order;
+  if (facts.stop?.staysBehind === true) return true;
   if (leaving.leavesRest === true && instance?.state === "running") return true;
   return record?.storage === "local" || (order?.kind === "run" && order.stays === true);
 }

@@ -21,20 +21,15 @@ import { arrivalsOf } from "./arrivals.ts";
 import { waitsForBackup, watchBackup } from "./backups.ts";
 import { isClaimed } from "./gates.ts";
 import { planClock } from "./guest-clock.ts";
-import {
-  forceOffIfPausedByErrors,
-  enforceDeadline,
-  graceUs,
-  noteReturns,
-  orderWhileLeaving,
-} from "./host-stop.ts";
+import { forgetForcedStops, orderIfForced, planStop, reviewStop, withdrawStop } from "./guest-stop.ts";
+import { noteReturns, orderWhileLeaving } from "./host-stop.ts";
 import { noteHostMemory } from "./host-memory.ts";
 import { beginMigration, cancelKey, cancelMigration, giveUpStalled, planAnnouncement } from "./migration.ts";
 import { ageMark, noteMark } from "./move-mark.ts";
 import { planProtection } from "./protection.ts";
 import { discardLeftovers, releaseWhatIsOver, resetStorage, retire } from "./retire.ts";
 import { vmsThatMayStart, waitsInQueue } from "./start-queue.ts";
-import { instanceKey } from "./operations.ts";
+import { instanceKey, shutdownKey } from "./operations.ts";
 import { isHold, isOver, needsReset, setMigratesPaused, type VmFacts } from "./facts.ts";
 import type { HeldOrder, VmContext } from "./state.ts";
 import { planRebootAction } from "./stay-off.ts";
@@ -42,7 +37,6 @@ import { isJoined, planFence, planJoin } from "./storage-fence.ts";
 import { resume, suspendToRegister, suspendUnconfirmed } from "./suspend.ts";
 import { withdrawToolStart } from "./tool-starts.ts";
 import { guardOf, isGuarded, isWatchdogLost } from "./watchdog.ts";
-import { orderInterruption } from "./interrupt.ts";
 import { isNameTaken, mayRunUnplaced, reviewUnmanaged } from "./unmanaged.ts";
 import { noteUnsavedRelease } from "./unsaved-release.ts";
 import { activeVms } from "./idle.ts";
@@ -58,13 +52,13 @@ export function planInstances(context: VmContext): void {
   for (const facts of all) {
     if (facts.isQueued === true) facts.isQueued = false;
     watchBackup(context, facts);
+    reviewStop(context, facts);
     const held = state.orders[facts.vm];
     if (held !== undefined) planVm(context, facts, held, mayStart);
   }
   for (const facts of all) {
     planProtection(context, facts);
     giveUpStalled(context, facts);
-    enforceDeadline(context, facts);
     ageMark(context, facts);
     if (!isHold(facts)) planGuest(context, facts);
     suspendUnconfirmed(context, facts);
@@ -81,6 +75,7 @@ export function planInstances(context: VmContext): void {
   }
   planJoin(context);
   noteReturns(context);
+  forgetForcedStops(context);
   saveRecords(context);
 }
 
@@ -96,10 +91,10 @@ function planVm(
   held: HeldOrder,
   mayStart: ReadonlySet<VmId> | null,
 ): void {
-  const order = orderWhileLeaving(context, facts, held.order);
+  const order = orderWhileLeaving(context, facts, orderIfForced(context, facts, held.order));
   if (order === null) return;
   noteMark(facts, order);
-  if (order.kind !== "stop") facts.stalledStop = undefined;
+  if (order.kind === "run" || order.kind === "migrate") withdrawStop(context, facts);
   // Orders for a released placement are ignored. Any instance that has appeared since was started outside Quorate, and
   // the master decides whether to destroy it once it has been reported.
   if (order.kind !== "destroy" && isOver(facts, order.placement)) return;
@@ -200,6 +195,8 @@ function planRun(
   if (needsReset(facts)) return resetStorage(context, facts);
   if (!isFenced || !isJoined(context.state, facts)) return;
   if (!facts.open.storage || facts.record === null || !isGuarded(context, facts.record)) return;
+  // A request that was meant for the last instance would shut this one down.
+  if (context.state.operations[shutdownKey(facts.vm)] !== undefined) return;
   if (!isHold(facts) && waitsInQueue(context, facts, mayStart)) return;
   if (!orderStep(context, instanceKey(facts.vm), { kind: "start-copy", vm: facts.vm, record: facts.record }))
     return;
@@ -296,34 +293,6 @@ function endUnguarded(context: VmContext, facts: VmFacts): void {
   // The placement's one start counts as used, whether or not it had begun.
   facts.begun = { placement: record.placement, started: true };
   retire(context, facts, "this host's watchdog has failed");
-}
-
-function planStop(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "stop" }): void {
-  if (runsHandedBack(facts.record)) return;
-  const { vm } = facts;
-  const state = facts.instance?.state;
-  // A hold that is mounting its storage would hang behind a closed gate.
-  if (state === "starting") return;
-  if (state === "migrating") cancelMigration(context, facts);
-  if (isHold(facts)) return retire(context, facts, "it only served a hold on the disks, which is over");
-  if (facts.instance?.pausedBy !== undefined)
-    return retire(context, facts, "it is to stop, and a guest that has panicked or hung cannot shut down");
-  if (forceOffIfPausedByErrors(context, facts)) return;
-  if (state === "paused") resume(context, facts);
-  if (state === "incoming" || state === "incoming-complete")
-    retire(context, facts, "it is to stop, and has not run since its live migration");
-  if (state !== "running" || waitsForBackup(context, facts, order)) return;
-  const seconds = Math.round(graceUs(context) / 1_000_000);
-  const sign = facts.backup?.sign ?? null;
-  const backup = sign === null ? "" : ` That ends its backup: ${sign}.`;
-  const message = `${vm} was asked to shut down, and has ${seconds} s for it.${backup}`;
-  const reason = { code: "VM_SHUTTING_DOWN" as const, message, facts: { seconds } };
-  orderInterruption(context, instanceKey(vm), {
-    kind: "shutdown-copy",
-    vm,
-    reason,
-    graceUs: graceUs(context),
-  });
 }
 
 function planIncoming(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "incoming" }): void {

@@ -1,7 +1,7 @@
 /** Applies an inspection of the instances: which have ended, appeared or been paused, and why. */
 import { type InstanceState, quotedForShell, rulesOf } from "@quorate/contracts";
 import { sortedValues } from "@quorate/core-step";
-import { runsHandedBack } from "../placement.ts";
+import { runsHandedBack, samePlacement } from "../placement.ts";
 import {
   instanceKey,
   type InstanceEnd,
@@ -120,6 +120,9 @@ export function noteEnd(context: VmContext, facts: VmFacts, how: InstanceEnd): v
     context.recordReason("VM_HANDED_BACK", message, { vm });
     return setGone(context, facts);
   }
+  const isLate = how === "shut-down" && samePlacement(facts.record?.restartsAfter, instance.placement);
+  // The guest was asked to shut down, so its end is neither a failure nor its own decision.
+  if (facts.stop !== undefined || isLate) return setGone(context, facts);
   if (staysOff(context, facts, how)) return setGone(context, facts);
   const isDeliberate = ["shut-down", "destroyed", "terminated", "saved"].includes(how);
   const remedy = isDeliberate ? ` To keep it off: quorate vm stop ${quotedForShell(vm)}` : "";

@@ -90,8 +90,8 @@ export type VmStep =
    * `hasMoved`, libvirt is ending it after a live migration.
    */
   | { kind: "destroy-copy"; vm: VmId; reason: Reason; isGone?: true; hasMoved?: true }
-  /** Asks the guest to shut down, and destroys it after the grace period. It completes when the instance has ended. */
-  | { kind: "shutdown-copy"; vm: VmId; reason: Reason; graceUs: number }
+  /** Asks the guest once to shut down. It may complete long before the guest has, and succeeds if there is no instance. */
+  | { kind: "shutdown-copy"; vm: VmId }
   /** Completes when a paused target is waiting for the migration. */
   | { kind: "receive-copy"; vm: VmId; record: VmRecord; from: NodeId }
   /**
@@ -119,8 +119,7 @@ export type VmStep =
   | { kind: "disarm-watchdog" };
 
 export type VmOutcome =
-  /** `forced` means that the guest did not shut down in time and was destroyed. */
-  | { kind: "done"; forced?: boolean }
+  | { kind: "done" }
   /** The start of a VM that only a tool may start has left no process. */
   | { kind: "not-started"; vm: VmId }
   | { kind: "failed"; error: StepError }
@@ -185,4 +184,9 @@ export type Outcome<Kind> = VmOutcome & { kind: Kind };
 /** The key of the operations on a VM's instance, of which only one is in flight at a time. */
 export function instanceKey(vm: VmId): string {
   return `copy:${vm}`;
+}
+
+/** A guest's agent may take a minute to answer a request to shut down, which must not hold up a pause or a destroy. */
+export function shutdownKey(vm: VmId): string {
+  return `shutdown:${vm}`;
 }

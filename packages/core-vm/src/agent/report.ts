@@ -11,6 +11,7 @@ import { INSPECT_KEY, RELAPSE_RESET_US, type VmContext, type VmHostState } from 
 import { hasStep, isBlockedByGate } from "./blocked.ts";
 import { fullDiskReport } from "./full-disks.ts";
 import { healthReport } from "./guest-health.ts";
+import { stopReport } from "./guest-stop.ts";
 import { staysBehind } from "./host-stop.ts";
 import { isUnguarded } from "./watchdog.ts";
 import { graceIn } from "../lease-grace.ts";
@@ -72,6 +73,7 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
     ...(namesakes.length > 0 && { namesakes }),
     ...(toolStarts.length > 0 && { toolStarts }),
     ...(state.grace.isConfirmed && { graceEpoch: state.grace.times?.epoch }),
+    ...(state.forcedOff.length > 0 && { forcedOff: state.forcedOff.map(({ stop }) => stop) }),
     watchdogUs: state.config.watchdogUs,
     ...(isHypervisorSilent(context) ? { hypervisorSilent: true } : {}),
     ...(state.leaving === null ? {} : { leaving: true }),
@@ -130,7 +132,13 @@ function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | 
     nowUs < relapses.atUs + RELAPSE_RESET_US
   )
     report.relapses = relapses.times;
-  return Object.assign(report, fullDiskReport(facts), healthReport(context, facts), migrationReport(facts));
+  return Object.assign(
+    report,
+    fullDiskReport(facts),
+    healthReport(context, facts),
+    migrationReport(facts),
+    stopReport(context, facts),
+  );
 }
 
 /** Whether the inspection of instances fails or is slow. Any order to the hypervisor would be just as slow. */

@@ -1,5 +1,6 @@
 import { LONGEST_VM_LEASE_US } from "@quorate/contracts";
 import type {
+  ForcedStop,
   HostGrace,
   InstanceReport,
   InstanceState,
@@ -50,8 +51,8 @@ export interface VmHostConfig
   /** The host's capacity, for the planner. */
   memoryMib: number;
   vcpus: number;
-  /** How long a guest may take to shut down. */
-  shutdownGraceUs: number;
+  /** How long a guest may take to shut down before it is forced off. Null means no limit. */
+  shutdownGraceUs: number | null;
   /** How long traffic that was sent before a gate closed may still take to reach the storage. */
   storageSettleUs: number;
   /** The watchdog resets the host when it has not been fed for this long. Null if none is configured. */
@@ -97,6 +98,8 @@ interface Leaving {
   keepsLocal: boolean;
   /** All hosts are being stopped, by `quorate shutdown`. */
   stopsCluster?: boolean;
+  /** The stop can be given up, so it forces no guest off. */
+  canWait?: boolean;
   /** The time for migrations is over, and the VMs that still run here stay behind. */
   leavesRest?: boolean;
 }
@@ -159,6 +162,8 @@ export interface VmHostState extends StepLedger<VmStep> {
   /** Whether the last `join-storage` concerned any storage. If so another follows, by which the driver forgets unused ones. */
   hasJoinedAny?: boolean;
   leaving: Leaving | null;
+  /** The guests that were forced off recently. The list is replaced and never modified. */
+  forcedOff: readonly { stop: ForcedStop; untilUs: number }[];
   /** Whether this incarnation has checked for a watchdog that an earlier one left armed. */
   watchdogChecked: boolean;
   /** The armed watchdog that this incarnation holds. */
@@ -220,6 +225,7 @@ export function createVmHostState(
     network: { gone: [], cutOff: {}, used: [] },
     joinDueUs: 0,
     leaving: null,
+    forcedOff: [],
     watchdogChecked: false,
     watchdog: null,
     coversWatchdog,

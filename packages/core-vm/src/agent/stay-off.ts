@@ -41,7 +41,6 @@ function isStop(context: VmContext, facts: VmFacts, how: InstanceEnd): boolean {
   // Quorate itself destroys a VM that has lost its watchdog.
   if (how !== "shut-down") return isCurrent && how in STOPS && failure?.code !== "WATCHDOG_MISSING";
   if (!samePlacement(facts.rebootsInPlace, instance?.placement)) return false;
-  if (samePlacement(facts.record?.restartsAfter, instance?.placement)) return false;
   return isCurrent || rulesOf(rules, vm)?.onShutdown !== undefined;
 }
 

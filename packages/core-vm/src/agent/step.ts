@@ -21,8 +21,9 @@ import { confirmGrace, setGrace } from "./lease-grace.ts";
 import { noteLapses, planGates } from "./gates.ts";
 import type { GuestEvent } from "./guest-facts.ts";
 import { planHealth, takeGuestEvent } from "./guest-health.ts";
+import { type ForceRequest, takeForceRequest } from "./guest-stop.ts";
 import { cleanUnderTerm, planReport } from "./report.ts";
-import { type GateOpening, type InstanceEnd, instanceKey, type VmOutcome } from "./operations.ts";
+import { type GateOpening, type InstanceEnd, type VmOutcome } from "./operations.ts";
 import type { VmFacts } from "./facts.ts";
 import {
   cloneHostState,
@@ -88,6 +89,7 @@ export type VmHostInput =
   /** Takes back a new record that lost against one which another host created at the same moment. */
   | { kind: "withdraw"; vm: VmId; definition: string }
   | ({ kind: "protection" } & ProtectionRequest)
+  | ({ kind: "force-off" } & ForceRequest)
   /** A running VM was found to differ from its record. */
   | { kind: "runs"; running: RunningVm }
   | { kind: "unmanaged"; domains: readonly UnmanagedDisks[] }
@@ -191,6 +193,8 @@ function take(context: VmContext, input: VmHostInput): void {
       return withdraw(context, input.vm, input.definition);
     case "protection":
       return takeProtectionRequest(context, input);
+    case "force-off":
+      return takeForceRequest(context, input);
     case "runs":
       return followRunning(context, input.running);
     case "unmanaged":
@@ -333,8 +337,8 @@ function define(context: VmContext, { record: requested, after = null, running }
     return;
   }
   facts.record = { ...record, ...requested, revision: record.revision + 1 };
-  const isShuttingDown = state.operations[instanceKey(record.vm)]?.step.kind === "shutdown-copy";
-  if (isShuttingDown && requested.wanted === "running") facts.record.restartsAfter = record.placement;
+  if (facts.stop !== undefined && requested.wanted === "running")
+    facts.record.restartsAfter = record.placement;
 }
 
 /** Records what an operator's command changed. Nothing is recorded if the command was not applied. */

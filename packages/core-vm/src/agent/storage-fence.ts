@@ -137,12 +137,11 @@ export function blocksRegistration(state: VmHostState, facts: VmFacts): boolean 
   return !Object.values(state.vms).some((other) => other.awaitsRegistration && keepsWriting(state, other));
 }
 
-/** Whether the VM is migrating or shutting down, or was paused outside Quorate and may be resumed at any time. */
+/** Whether the VM is migrating, or was paused outside Quorate and may be resumed at any time. */
 function keepsWriting(state: VmHostState, facts: VmFacts): boolean {
-  const { vm, record, instance } = facts;
+  const { record, instance } = facts;
   if (record === null || !mayBeSuperseded(record) || !mayWrite(state, facts)) return false;
-  const isShuttingDown = state.operations[instanceKey(vm)]?.step.kind === "shutdown-copy";
-  return instance?.held === true || instance?.state === "migrating" || isShuttingDown;
+  return instance?.held === true || instance?.state === "migrating";
 }
 
 /** Fails a start or a live migration that has not begun, so that the master can try another host. */

@@ -13,7 +13,12 @@ export function describeMaster(state: RelocatorState, nowUs: number, vms: VmSele
     down: vmsDownWithHost(state, nowUs, vms),
     table: describeTable(state, nowUs, vms),
     blocked: entriesAmong(state.blocked, vms).map(([vm, reason]) => ({ vm, reason })),
-    refusedMoves: entriesAmong(refusals, vms).map(([vm, { to, why }]) => ({ vm, to, why })),
+    refusedMoves: entriesAmong(refusals, vms).map(([vm, { to, why, isCancelled }]) => ({
+      vm,
+      to,
+      why,
+      ...(isCancelled && { isCancelled }),
+    })),
     offProofs: Object.entries(proofs).map(([node, { source, atUs }]) => ({
       node: Number(node),
       witness: source,

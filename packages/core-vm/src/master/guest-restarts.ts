@@ -92,7 +92,11 @@ function reviewGuest(
   context.recordReason("VM_GUEST_RESTARTED", message, { vm, node: owner, cause });
   entry.restartHold = undefined;
   entry.mark = undefined;
-  changeState(context, entry, { name: "restarting", owner, restart: { to: owner, isByOperator: false } });
+  changeState(context, entry, {
+    name: "restarting",
+    owner,
+    restart: { to: owner, isByOperator: false, hasFailed: true },
+  });
 }
 
 /** A process that has just started knows the earlier restarts only from the other hosts' reports. */

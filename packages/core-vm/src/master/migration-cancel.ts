@@ -1,5 +1,5 @@
 /**
- * An operator's cancellation of a live migration, and the pause before a drain retries a cancelled or stalled
+ * An operator's cancellation of a live migration or a restart, and the pause before a drain retries a cancelled or stalled
  * migration.
  */
 import { type Issuer, quotedForShell, type VmId } from "@quorate/contracts";
@@ -18,11 +18,15 @@ export function cancelMove(masterState: MasterState, vm: VmId, nowUs: number): v
   delete masterState.moves[vm];
   if (asked !== undefined) masterState.refusals[vm] = { to: asked.to, why: "an operator cancelled the move" };
   updateMigration(entry, { cancelled: true, byOperator: true });
+  const { state } = entry;
+  if (state.name === "restarting" && state.restart.hasFailed !== true)
+    Object.assign(entry, { state: { ...state, restart: { ...state.restart, isCancelled: true } } });
   entry.drainPausedUntilUs = nowUs + DRAIN_PAUSE_US;
 }
 
 export function recordCancellation(context: RelocatorContext, vm: VmId, by: Issuer | undefined): void {
-  context.recordReason("VM_MOVE_CANCELLED", `An operator cancelled the live migration of ${vm}.`, { vm }, by);
+  const what = context.masterState.table[vm]?.state.name === "restarting" ? "restart" : "live migration";
+  context.recordReason("VM_MOVE_CANCELLED", `An operator cancelled the ${what} of ${vm}.`, { vm }, by);
 }
 
 /** The end of a drain ends its pauses, so that a new drain tries at once. */
@@ -37,7 +41,7 @@ export function isDrainPaused(context: RelocatorContext, entry: VmEntry): boolea
   wakeAt(context, drainPausedUntilUs - (minutes - 1) * 60_000_000);
   const now =
     moveFailure === null ? "" : ` To try now: quorate vm move ${quotedForShell(vm)} ${moveFailure.to}`;
-  const message = `${vm} stays for now, because its live migration was cancelled or made no progress. The drain tries again in ${minutes} min.${now}`;
+  const message = `${vm} stays for now, because its move was cancelled or made no progress. The drain tries again in ${minutes} min.${now}`;
   context.state.blocked[vm] = { code: "VM_MOVE_WAITS", message, facts: { vm } };
   return true;
 }

@@ -74,8 +74,10 @@ function ownerOrder(context: RelocatorContext, node: NodeId, entry: VmEntry): Vm
     !wantsInstance(record, node, placement) ||
     state.name === "restarting" ||
     state.name === "stopping-with-host";
-  if (isToEnd && !isToWake && !isShutdownHeld(context, entry))
-    return { kind: "stop", vm, placement, ...(state.name === "restarting" ? mark : {}) };
+  if (isToEnd && !isToWake && !isShutdownHeld(context, entry)) {
+    if (state.name !== "restarting") return { kind: "stop", vm, placement };
+    return { kind: "stop", vm, placement, ...mark, ...(state.restart.hasFailed && { hasFailed: true }) };
+  }
   const stays = entry.staysBehind ? { stays: true } : {};
   const marked = state.name !== "migrating" && isMarkedEverywhere(context, vm) ? { marked: true } : {};
   const fence = entry.fence === undefined ? {} : { fence: entry.fence };

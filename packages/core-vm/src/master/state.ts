@@ -251,7 +251,7 @@ export interface MasterState {
     }
   >;
   /** Why the last requested move of each VM was refused or failed. */
-  refusals: Record<VmId, { to: NodeId; why: string }>;
+  refusals: Record<VmId, { to: NodeId; why: string; isCancelled?: true }>;
   /** The hosts that are proven off, and so are fenced even for VMs that are not gated. */
   proofs: Record<NodeId, OffProof>;
   /** When the lease of each lost host with a lease grace has ended. `view` is null once the host has left the node list. */

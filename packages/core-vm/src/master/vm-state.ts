@@ -28,6 +28,10 @@ interface Restart {
   to: NodeId;
   /** An operator asked for the move, so affinity and anti-affinity groups do not apply on `to`. */
   isByOperator: boolean;
+  /** The guest has failed, and `on_failure: restart` allows its host to force it off. */
+  hasFailed?: true;
+  /** An operator has withdrawn the restart. */
+  isCancelled?: true;
 }
 
 /**

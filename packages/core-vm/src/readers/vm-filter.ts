@@ -71,6 +71,7 @@ export function reportAbout(
     records: report.records.filter(isSelected),
     copies: report.copies.filter(isSelected),
     failures: report.failures.filter(isSelected),
+    forcedOff: report.forcedOff?.filter(isSelected),
     marks: report.marks?.filter(isSelected),
     restarts: report.restarts?.filter(isSelected),
     portals: report.portals?.filter(isSelected),

@@ -78,8 +78,9 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     key: "shutdown_grace",
     type: { kind: "duration", minimum: 0, maximum: 3_600_000, secondsBelow: 2000 },
     use: "honoured",
-    default: "60000",
-    description: "How long a guest that is asked to shut down may take before it is ended.",
+    defaultDescription: "no limit; 300 s if its host must stop",
+    description: "How long a guest that is asked to shut down may take before it is forced off.",
+    tradeOff: "A guest that is forced off loses what it has not written yet.",
   },
   {
     section: "machines",

@@ -40,7 +40,7 @@ export function readVms(
     storageSettleMs: typed.integerOrDefault("storage_settle").value,
     relocateAfterMs: typed.integerOrDefault("relocate_after").value,
     bootGraceMs: typed.integerOrDefault("boot_grace").value,
-    shutdownGraceMs: typed.integerOrDefault("shutdown_grace").value,
+    shutdownGraceMs: typed.integer("shutdown_grace")?.value ?? null,
     storagePatienceMs: typed.integerOrDefault("storage_patience").value,
     memoryPercent: typed.integerOrDefault("memory_percent").value,
     vcpuPercent: typed.integerOrDefault("vcpu_percent").value,

@@ -284,12 +284,8 @@ class FakeHypervisor implements Hypervisor {
     if (!isGone && (await this.#claimed(name)) !== undefined) this.#vms.end(name);
   }
 
-  async shutDown(name: string, graceMs: number): Promise<boolean> {
-    const guest = await this.#claimed(name);
-    if (guest === undefined) return true;
-    if (!guest.answersShutdown) await new Promise((resolve) => setTimeout(resolve, graceMs));
-    this.#vms.end(name);
-    return guest.answersShutdown;
+  async askToShutDown(name: string): Promise<void> {
+    if ((await this.#claimed(name))?.answersShutdown === true) this.#vms.end(name, "shut-down");
   }
 
   async migrate(name: string, target: MigrationTarget): Promise<void> {

@@ -219,11 +219,8 @@ export interface Hypervisor {
    * knows that, and only its files are removed.
    */
   destroy(name: string, options?: { readonly isGone?: boolean }): Promise<void>;
-  /**
-   * Asks the guest to shut down, repeats the request every few seconds, and destroys the VM after `graceMs`. Resolves
-   * once the VM has stopped, with false if it had to be destroyed. `whileDestroying` then runs concurrently with that.
-   */
-  shutDown(name: string, graceMs: number, whileDestroying?: () => Promise<void>): Promise<boolean>;
+  /** Asks the guest once to shut down, which it may ignore. It succeeds if the VM has no process. */
+  askToShutDown(name: string): Promise<void>;
   /**
    * Live-migrates the VM to the libvirtd at `target`, where it stays paused. Resolves when the target instance is
    * complete and the local one has stopped for good. After MIGRATION_REFUSED, the local instance keeps running.

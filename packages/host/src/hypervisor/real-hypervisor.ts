@@ -32,7 +32,6 @@ import type {
 import { uuidOf } from "./domain-xml.ts";
 import { statusStampOf, STATUS_DIRECTORY, StatusDirectory } from "./status-files.ts";
 import { openVswitchBypass } from "../definition/open-vswitch.ts";
-import { SHUTDOWN_REQUEST_TIMEOUT_MS, shutsDownWithin } from "./guest-shutdown.ts";
 import { hostLinks } from "../tools/host-links.ts";
 import { DetachedNics } from "./detached-nics.ts";
 import { detachedTaps, replugTaps } from "./replug.ts";
@@ -70,6 +69,8 @@ export interface RealHypervisorOptions {
 const DEFAULT_TIMEOUT_MS = 10_000;
 /** Libvirt itself gives up on a process that does not die after 40 s, plus 2 s for each device that is passed through. */
 const DESTROY_TIMEOUT_MS = 60_000;
+/** With a guest agent, libvirt answers only when the guest is off, or after 60 s. */
+const SHUTDOWN_REQUEST_TIMEOUT_MS = 70_000;
 const WARM_UP_TIMEOUT_MS = 120_000;
 
 /**
@@ -299,20 +300,12 @@ class RealHypervisor implements Hypervisor {
     await removeBootFiles(this.#context, name);
   }
 
-  async shutDown(name: string, graceMs: number, whileDestroying?: () => Promise<void>): Promise<boolean> {
+  async askToShutDown(name: string): Promise<void> {
     // libvirt refuses to press the power button of a guest that sleeps.
     const sleeps = (each: DomainProcess) => each.name === name && each.condition === "suspended";
     if ((await queryStates(this.#libvirt.session)).some(sleeps))
       await this.#libvirt.runOnActive(name, (domain) => ["dompmwakeup", domain]);
-    const request = (domain: string) => ["shutdown", domain];
-    const guest = {
-      ask: async () => (await this.#libvirt.runOnActive(name, request, SHUTDOWN_REQUEST_TIMEOUT_MS)) !== null,
-      isGone: async () => !(await this.inspect()).some((each) => each.name === name),
-      onChange: (listener: () => void) => this.#events.listen(listener),
-    };
-    if (await shutsDownWithin(guest, graceMs)) return true;
-    await Promise.all([this.destroy(name), whileDestroying?.()]);
-    return false;
+    await this.#libvirt.runOnActive(name, (domain) => ["shutdown", domain], SHUTDOWN_REQUEST_TIMEOUT_MS);
   }
 
   migrate(name: string, target: MigrationTarget): Promise<void> {

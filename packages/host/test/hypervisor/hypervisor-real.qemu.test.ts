@@ -231,7 +231,7 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
     expect([await hypervisor.inspect(), hypervisor.endOf("a")]).toEqual([[], "destroyed"]);
   });
 
-  it("tell that a guest sleeps, and can shut it down all the same", async () => {
+  it("tell that a guest sleeps, and wake it to ask it to shut down", async () => {
     const { hypervisor } = world;
     await hypervisor.start("a", prepared("a", 1));
     // The ACPI register exists only once the firmware has set it up.
@@ -239,8 +239,8 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
     await expect
       .poll(() => sleep().then(() => hypervisor.inspect()), { timeout: 60_000, interval: 300 })
       .toEqual([{ name: "a", state: "running", condition: "suspended" }]);
-    expect(await hypervisor.shutDown("a", 300)).toBe(false);
-    expect(await hypervisor.inspect()).toEqual([]);
+    await hypervisor.askToShutDown("a");
+    await expect.poll(() => hypervisor.inspect()).toEqual([{ name: "a", state: "running" }]);
   });
 
   it("leave a backup alone when a migration is cancelled", async () => {
@@ -392,16 +392,6 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
       await dying.end();
       rmSync(log, { force: true });
     }
-  });
-
-  it("press the power button again for a guest that may have been booting", async () => {
-    const log = join(tmpdir(), `buttons-${process.pid}`);
-    onTestFinished(() => rmSync(log, { force: true }));
-    const hypervisor = createRealHypervisor(logging(own.context, log), { uri: URI });
-    drivers.push(hypervisor);
-    await hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: vmNumber(UUID) }));
-    expect(await hypervisor.shutDown("a", 5600)).toBe(false);
-    expect(readFileSync(log, "utf8").match(/ shutdown \S+$/gm)).toHaveLength(2);
   });
 
   it("do not report a VM as destroyed when libvirtd dies before answering", async () => {

@@ -86,7 +86,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
       const { hypervisor } = world();
       expect(await refusal(hypervisor.pause("nobody"))).toBe("MACHINE_UNKNOWN");
       expect(await refusal(hypervisor.resume("nobody"))).toBe("MACHINE_UNKNOWN");
-      expect(await refusal(hypervisor.shutDown("nobody", 100))).toBe("done");
+      expect(await refusal(hypervisor.askToShutDown("nobody"))).toBe("done");
       expect(await refusal(hypervisor.cancelMigration("nobody"))).toBe("done");
     });
 
@@ -101,11 +101,11 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
       expect(await hypervisor.migrationProgress("a")).toBeNull();
     });
 
-    it("that ignore a shutdown are destroyed after the grace period", async () => {
+    it("that ignore a shutdown keep running", async () => {
       const { hypervisor } = world();
       await hypervisor.start("deaf", prepared("deaf", 3));
-      expect(await hypervisor.shutDown("deaf", 300)).toBe(false);
-      expect(await states()).toEqual([]);
+      await hypervisor.askToShutDown("deaf");
+      expect(await hypervisor.inspect()).toMatchObject([{ name: "deaf", state: "running" }]);
     });
 
     it("are not started from an invalid definition, or without their storage", async () => {
@@ -123,7 +123,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     const attempts = async (name: string) => [
       await refusal(hypervisor.pause(name)),
       await refusal(hypervisor.migrate(name, target)).then((code) => code !== "done"),
-      await refusal(hypervisor.shutDown(name, 1)),
+      await refusal(hypervisor.askToShutDown(name)),
       await refusal(hypervisor.destroy(name)),
     ];
     const asIfGone = ["MACHINE_UNKNOWN", true, "done", "done"];

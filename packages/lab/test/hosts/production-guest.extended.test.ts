@@ -83,8 +83,7 @@ describe.runIf(process.arch === "x64" && totalmem() > 20 * 2 ** 30)("a productio
     await untilConverged(hosts.hosts);
   });
 
-  it("may take three minutes to shut down if shutdown_grace allows that", async () => {
-    await run("quorate config set shutdown_grace=300000");
+  it("may take three minutes to shut down", async () => {
     const { seconds, log } = await stopWith("sleep 180");
     expect(seconds).toBeGreaterThan(180);
     expect(log).not.toMatch(/VM_ENDED_HARD|HYPERVISOR_DOWN/);

@@ -133,9 +133,8 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
     await succeeds(third, "node", "undrain", String(to), "--bring-back");
     expect(await nodes()).toEqual(spread);
     expect(await succeeds(from, "log", "-n", "500")).not.toContain("is being shut down");
-    await succeeds(from, "vm", "forget", "second");
     // This guest ignores its power button.
-    await product.shell(to, "virsh destroy second");
+    await succeeds(from, "vm", "forget", "--force", "second");
     await expect.poll(nodes, POLL).toHaveLength(1);
   });
 

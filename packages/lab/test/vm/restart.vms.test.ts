@@ -27,7 +27,7 @@ async function instances(vm: string): Promise<string[]> {
 
 const otherThan = ([before]: string[]) => [expect.toSatisfy((id) => id !== before)];
 
-// vm1 has a guest. tiny has a local disk and no guest, so its shutdown always takes the whole grace period.
+// vm1 has a guest. tiny has a local disk and no guest, so it ignores every request to shut down.
 describe.runIf(process.arch === "x64")("commands that wait for VMs", { timeout: 300_000 }, () => {
   beforeAll(async () => {
     product = await ProductLab.up("vm-restart", { ...SIDE_BY_SIDE, guests: 1 });
@@ -36,7 +36,6 @@ describe.runIf(process.arch === "x64")("commands that wait for VMs", { timeout: 
     const steps = [
       `cd ${DEFINITION_DIRECTORY} && truncate -s 1M tiny.raw && chmod 666 tiny.raw`,
       `quorate vm define --stopped --node 2 vm1.xml ${TINY_FILE}`,
-      "quorate config set shutdown_grace=5s",
       "quorate vm policy vm1 --probe http://172.31.223.151/",
       "quorate vm policy tiny --after vm1",
     ];
@@ -51,11 +50,36 @@ describe.runIf(process.arch === "x64")("commands that wait for VMs", { timeout: 
     expect(await instances("vm1")).toEqual([expect.stringMatching(`^${node}:`)]);
   });
 
+  it("leave a guest running that does not shut down, until they are withdrawn or forced", async () => {
+    await product.shell(4, "quorate vm start --wait tiny");
+    const before = await instances("tiny");
+    const stopping = async () => JSON.parse(await product.shell(4, "quorate vm show tiny --json")).stopping;
+    for (const command of ["stop", "restart", "forget"]) {
+      const waiting = product.quorate(4, "vm", command, "tiny", "--timeout", "6s");
+      expect(await waiting).toMatchObject({ code: 69, stderr: expect.stringContaining("still runs") });
+      expect(await product.shell(8, "quorate status || true")).toMatch(
+        /tiny (should be stopped|is being shut down)/,
+      );
+      expect(await product.shell(8, "quorate vm start tiny")).toContain("the stop is withdrawn");
+      await expect.poll(stopping, POLL).toBeUndefined();
+    }
+    expect(await instances("tiny")).toEqual(before);
+    expect(await product.shell(8, "quorate vm restart --force tiny")).toContain("is being forced off");
+    expect(await instances("tiny")).toEqual(otherThan(before));
+    expect(JSON.parse(await product.shell(4, "quorate vm stop --force tiny --json"))).toMatchObject({
+      forced: true,
+    });
+    expect(await instances("tiny")).toEqual([]);
+    await product.shell(2, "quorate vm policy tiny --shutdown-grace 5s");
+  });
+
   it("restart gives each VM of a start order a new process, with its new definition", async () => {
     await product.shell(4, "quorate vm start --all --wait");
     await product.shell(2, `sed 's/>16</>24</' ${TINY_FILE} | quorate vm define -`);
     const before = [await instances("vm1"), await instances("tiny")];
-    await product.shell(8, "quorate vm restart --all");
+    expect(await product.shell(8, "quorate vm restart --all")).toMatch(
+      /^tiny is being forced off.*shutdown_grace/m,
+    );
     expect([await instances("vm1"), await instances("tiny")]).toEqual(before.map(otherThan));
     expect(await product.shell(2, "virsh dominfo tiny")).toContain("24576 KiB");
   });

@@ -133,7 +133,7 @@ describe.runIf(process.arch === "x64")("the commands for rules", { timeout: 5 * 
     expect(await json(2, "vm rename vm2 db")).toMatchObject({ rulesUpdated: true, groupsUpdated: true });
     expect(await configuration()).not.toContain("vm2");
     expect(await json(4, "vm policy vm3 --after db --max-restarts 1")).toMatchObject({ changed: true });
-    await output(4, "vm forget db");
+    await output(4, "vm forget --force db");
     expect(await configuration()).not.toContain("probe");
     expect(await json(4, "vm policy vm3 --after db")).toMatchObject({ changed: false });
   });

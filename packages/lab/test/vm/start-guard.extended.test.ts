@@ -86,7 +86,7 @@ describe.runIf(process.arch === "x64")("the start guard", { timeout: 5 * LIMIT_M
     expect(await product.shell(2, "virsh -q list --all --name")).not.toContain("vm3");
     await soon(4, "grep -q ^vm3 /var/lib/quorate/start-guard/vms");
     expect(await said(4, `virsh create ${xmlOf("vm3")}`)).toContain("Quorate refuses");
-    await product.shell(2, "quorate vm forget vm3");
+    await product.shell(2, "quorate vm forget --force vm3");
     const diskless = `sed '/<disk /,/<.disk>/d' ${xmlOf("vm3")} > /tmp/vm3.xml`;
     await soon(4, `${diskless}; virsh create /tmp/vm3.xml --paused && virsh destroy vm3`);
   });
@@ -113,7 +113,7 @@ describe.runIf(process.arch === "x64")("the start guard", { timeout: 5 * LIMIT_M
     await expect
       .poll(async () => (await lineOf("vm3")).troubles, POLL)
       .toContainEqual(expect.stringContaining("hdc has /tmp/cd.iso"));
-    await product.shell(2, "quorate vm forget vm3");
+    await product.shell(2, "quorate vm forget --force vm3");
   });
 
   it("shows a domain of the same name before a failure", async () => {

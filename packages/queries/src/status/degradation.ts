@@ -24,6 +24,7 @@ import {
 } from "./vms.ts";
 import { lowSpaceProblems } from "./low-space.ts";
 import { plannedAbsence } from "./maintenance.ts";
+import { overdueStops } from "./overdue-stops.ts";
 import { partitionText } from "./networks.ts";
 import { lostStorageText } from "./storages.ts";
 
@@ -123,6 +124,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
   found.push(...endedFailovers(snapshot.machines?.value ?? null));
   found.push(...unpreparedDisks(snapshot.machines?.value ?? null, status.nodes));
   found.push(...degradedReplications(snapshot.machines));
+  found.push(...overdueStops(snapshot.machines));
   found.push(...unhealthyVms(snapshot.machines), ...hostsThatLack(snapshot.machines));
   found.push(...leftoverDefinitions(snapshot.machines));
   for (const { message, facts } of groupProblems(snapshot.machines?.value ?? null))

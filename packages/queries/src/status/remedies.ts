@@ -137,7 +137,7 @@ const ROWS = [
   { codes: ["renewal_ended"], remedy: "Install the package again, or go back to the previous version." },
   { codes: ["machine_waits"], remedy: "Run `quorate why vm:NAME`." },
   {
-    codes: ["machine_keeps_ending", "guest_failed"],
+    codes: ["machine_keeps_ending", "guest_failed", "guest_not_stopped"],
     remedy: "Check the guest's console and `quorate why vm:NAME`.",
   },
   { codes: ["machines_unknown"], remedy: "If it lasts, check the disk and `quorate log failover-actuator`." },

@@ -36,6 +36,11 @@ export function vmsStatus(reply: ServiceReply<VmKnowledge> | null): VmsStatus | 
   const unstopped = unstoppedVms(knowledge, lines);
   const stopping = [
     ...unstopped,
+    ...wanted.flatMap(({ vm, node, stopping: asked }) =>
+      asked === undefined
+        ? []
+        : { vm, why: `${vm} is being shut down on node ${node}, and will be started again.` },
+    ),
     ...((knowledge.master ?? knowledge.own).forgotten ?? []).map((each) => ({
       vm: each.vm,
       why: `${forgottenNote(each)}.`,

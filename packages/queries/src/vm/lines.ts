@@ -21,6 +21,7 @@ import { leftoverNotes } from "./leftovers.ts";
 import { replicateNotes } from "./replicate-hint.ts";
 import { replicationsByVm } from "./replication.ts";
 import { stateText, VmStates } from "./state.ts";
+import { stopNotes } from "./stops.ts";
 import { migrationText } from "./migration-text.ts";
 
 export type DesiredState = VmRecord["wanted"];
@@ -86,6 +87,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     const state = states.of(vm, node, stored.node, isHold ? undefined : instance);
     const size = (state === "stopped" || state === "down" ? undefined : record.started?.size) ?? record;
     const migration = state === "migrating" ? instance?.migration?.progress : undefined;
+    const stopping = state === "unknown" || state === "down" ? undefined : instance?.stopping;
     const blocked = reasons.get(vm)?.reason;
     const health = healthFields(
       state,
@@ -139,6 +141,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         ...(fencingNotes.get(vm)?.some((note) => note.isUnconfined) === true ? { unconfined: true } : {}),
         ...(rules.has(vm) ? { rules: rules.get(vm) } : {}),
         ...health,
+        ...(stopping === undefined ? {} : { stopping }),
         ...(entry?.failback === undefined ? {} : { failback: entry.failback }),
         movingTo: entry?.movingTo ?? null,
         ...(migration === undefined ? {} : { migration }),
@@ -149,6 +152,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
             ? []
             : [`${conflict.message} ${conflict.remedy}`]),
           ...(fencingNotes.get(vm) ?? []).map(({ message, remedy }) => `${message} ${remedy}`),
+          ...stopNotes(record, stopping),
           ...healthNotes(health, isExplained),
           ...problemsOf(current, node, record, instance),
           // Last, because the first trouble is shown as the reason for a VM's state.

@@ -140,6 +140,13 @@ const VmLineSchema = z
       .optional()
       .describe("How often libvirt has reset its guest after a panic or a hang within the last hour."),
     isCrashLoop: z.boolean().optional().describe("True while it keeps failing."),
+    stopping: z
+      .object({
+        hasLimit: z.boolean().optional().describe("It is forced off if it takes too long."),
+        isOverdue: z.boolean().optional().describe("It has no limit, and has taken five minutes."),
+      })
+      .optional()
+      .describe("Set while its guest is being asked to shut down."),
     restartHold: z
       .string()
       .optional()

@@ -12,6 +12,7 @@ type CheckedWorld = Timeline & {
   readonly hosts: ReadonlyMap<NodeId, Host>;
   readonly vmNames: readonly string[];
   readonly checker: Checker;
+  readonly shutdownGraceUs: number | null;
   readonly commandChecker: CommandChecker | null;
 };
 
@@ -193,6 +194,10 @@ export class VmChecker {
     const { checker, commandChecker } = this.world;
     if (isPlainName(vm) || kernel?.instances.get(vm)?.isPlain === true)
       checker.violate("INV-10", `node ${id}: ${kind} changes the unmanaged domain ${vm}`);
+    // Fencing closes the gate first.
+    const isServing = kernel?.instances.get(vm)?.state === "running" && kernel.isOpen(vm, "storage");
+    if (kind === "destroy-copy" && isServing && this.world.shutdownGraceUs === null)
+      checker.violate("INV-10", `node ${id}: ${vm} is forced off, although nobody has asked for that`);
     const process = commandChecker?.recordOf(vm)?.handedBack?.process ?? null;
     if (process !== null && process === kernel?.processOf(vm) && INTERRUPTING.has(kind))
       checker.violate("INV-10", `node ${id}: ${kind} ends the process with which ${vm} was released`);

@@ -15,10 +15,13 @@ const LONG_WAIT = 10;
 /** `shutdown_grace`, in tokens. It outlasts the time for which the master waits for a host that is back. */
 const GRACE = 20;
 
-function withGrace(base: Generator, tokens: number): Generator {
+function withGrace(base: Generator, tokens: number | null): Generator {
   return {
     ...base,
-    generate: (input) => ({ ...base.generate(input), shutdownGraceUs: tokens * input.tokenUs }),
+    generate: (input) => ({
+      ...base.generate(input),
+      shutdownGraceUs: tokens === null ? null : tokens * input.tokenUs,
+    }),
   };
 }
 
@@ -95,6 +98,26 @@ function slowShutdown(kind: StorageKind): Generator {
   );
   return withGrace(withWait(base, LONG_WAIT, base.name), GRACE);
 }
+
+const ignoredShutdown = storageCase(
+  "nbd",
+  "ignored-shutdown",
+  "A guest that is moved by a restart ignores the requests for a while, and no shutdown_grace is set; it is asked until it shuts down.",
+  (round) => {
+    const { host, other } = gather(round);
+    const tokens = round.between(4, 10);
+    round.at(AT - 1, { kind: "shutdown-ignored", node: host, forUs: round.us(1 + tokens) });
+    round.at(AT - 0.5, { kind: "vm-move", vm: "vm3", to: other });
+    const at = AT + round.between(0, 3);
+    round.oneOf(
+      () => {},
+      () => round.isolate(at, host, round.between(1.2, 3)),
+      () => round.crash(at, host, "actuator", round.between(0.05, 1)),
+    );
+    round.expectStarts(AT, AT + tokens, 0, ["vm3"]);
+    round.expectStarts(AT + tokens, END, 1, ["vm3"]);
+  },
+);
 
 const nfsSlowMount = storageCase(
   "nfs",
@@ -193,5 +216,6 @@ export const slowSteps: readonly Generator[] = [
   ]),
   slowMixed(["nfs", "san", "nbd"], "storages-slow-mixed"),
   withWait(nbdResetStart, LONG_WAIT, nbdResetStart.name),
+  withGrace(withWait(ignoredShutdown, LONG_WAIT, ignoredShutdown.name), null),
   withWait(nfsSlowMount, LONG_WAIT, nfsSlowMount.name),
 ];

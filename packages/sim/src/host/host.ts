@@ -41,7 +41,7 @@ export type HostWorld = Timeline & {
   readonly vmNames: readonly string[];
   readonly relocateAfterUs: number;
   readonly bootGraceUs: number;
-  readonly shutdownGraceUs: number;
+  readonly shutdownGraceUs: number | null;
   readonly routes: Routes;
   readonly storage: SharedStorage;
   readonly checker: { noteAnswering(host: Host): void; notePoweredOff(host: Host): void };
@@ -79,6 +79,8 @@ export abstract class Host {
   startSlowUntilUs = 0;
   /** The host's guests finish shutting down no earlier than this. */
   shutdownSlowUntilUs = 0;
+  /** Until then its guests ignore a request to shut down. */
+  shutdownIgnoredUntilUs = 0;
   /** Whether the host stands for a version that knows neither NFS nor a SAN. */
   isOlder = false;
   /** Whether the host is about to get such a version, and asks the master to end the lease grace. */

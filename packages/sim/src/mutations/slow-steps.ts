@@ -3,6 +3,7 @@ import { STRAYS_COME_BACK } from "./vms.ts";
 
 const AGENT = "packages/core-vm/src/agent";
 const BLOCKED = `${AGENT}/blocked.ts`;
+const GUEST_STOP = `${AGENT}/guest-stop.ts`;
 const INSTANCES = `${AGENT}/instances.ts`;
 const REPORT = `${AGENT}/report.ts`;
 
@@ -23,11 +24,20 @@ export const SLOW_STEP_GUARDS = guards({
     breaks: "liveness",
     attempts: [seedsOf("nfs-slow-start", 10)],
   },
-  "slow-shutdown-is-no-obstacle": {
-    rule: "A host on which a guest is shutting down is readmitted, and its other VMs keep their memory.",
-    edits: blocksReadmission("shutdown-copy"),
+  "no-force-unasked": {
+    rule: "A guest is not forced off unless somebody has asked for that.",
+    edits: edit(
+      GUEST_STOP,
+      "shutdownGraceOf(state, facts.vm);",
+      "shutdownGraceOf(state, facts.vm) ?? 2_000_000;",
+    ),
+    attempts: [seedsOf("nbd-ignored-shutdown", 10)],
+  },
+  "shutdown-request-is-repeated": {
+    rule: "A guest that has ignored a request to shut down is asked again.",
+    edits: edit(GUEST_STOP, "const ASK_AGAIN_US = 5_000_000;", "const ASK_AGAIN_US = 5_000_000_000;"),
     breaks: "liveness",
-    attempts: [seedsOf("san-slow-shutdown", 10)],
+    attempts: [seedsOf("nbd-ignored-shutdown", 10)],
   },
   "blocked-resume-is-no-obstacle": {
     rule: "A host whose resume waits for the closed gate is readmitted.",
@@ -56,13 +66,13 @@ export const SLOW_STEP_GUARDS = guards({
     attempts: [seedsOf("san-late-step", 40)],
     note: "The master's own check for instances that were given to another host is removed with it.",
   },
-  "start-and-shutdown-are-not-killed": {
-    rule: "A start or a shutdown behind a closed gate is left to its timeout.",
+  "start-is-not-killed": {
+    rule: "A start behind a closed gate is left to its timeout.",
     edits: edit(BLOCKED, " || !KILLABLE.includes(operation.step.kind)", ""),
     breaks: "any",
     attempts: [seedsOf("nfs-late-step", 40)],
     settled:
-      "It protects firmware files that are being installed and a guest's clean shutdown, which no invariant describes. `core-vm/test/blocked-steps.test.ts` fails without the guard.",
+      "It protects firmware files that are being installed, which no invariant describes. `core-vm/test/blocked-steps.test.ts` fails without the guard.",
   },
   "step-without-an-instance-counts": {
     rule: "A host is not readmitted while a step is in flight for a VM that has no instance yet, such as a preempt.",

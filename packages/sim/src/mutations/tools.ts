@@ -76,7 +76,7 @@ export const TOOL_GUARDS = guards({
         "if (runsHandedBack(record)) return samePlacement(record.placement, placement);",
         "",
       ),
-      ...edit(INSTANCES, "if (runsHandedBack(facts.record)) return;", ""),
+      ...edit("packages/core-vm/src/agent/guest-stop.ts", "if (runsHandedBack(facts.record)) return;", ""),
     ],
     attempts: UNMANAGED,
   },
@@ -184,7 +184,7 @@ export const TOOL_GUARDS = guards({
   },
   "start-outlasts-a-shutdown": {
     rule: "A shutdown that Quorate has asked for does not undo a later start, even after a crash.",
-    edits: edit("packages/core-vm/src/agent/step.ts", "if (isShuttingDown &&", "if (false &&"),
+    edits: edit("packages/core-vm/src/agent/observe.ts", " || isLate)", ")"),
     attempts: HOLDS,
   },
   "arrived-instance-allows-readmission": {

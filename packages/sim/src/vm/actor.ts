@@ -277,7 +277,7 @@ export class VmActor {
         storageSettleMs: STORAGE_SETTLE_MS,
         relocateAfterMs: this.world.relocateAfterUs / 1000,
         bootGraceMs: this.world.bootGraceUs / 1000,
-        shutdownGraceMs: this.world.shutdownGraceUs / 1000,
+        shutdownGraceMs: this.world.shutdownGraceUs === null ? null : this.world.shutdownGraceUs / 1000,
         storagePatienceMs: STORAGE_TIMEOUT_US / 1000,
       },
       blocked: nodes.flatMap((node) => (drainLeftMs(node, host.wallClockMs()) > 0 ? node.id : [])),

@@ -16,6 +16,7 @@ type VmFault = Extract<
       | "array-slow"
       | "start-slow"
       | "shutdown-slow"
+      | "shutdown-ignored"
       | "downgrade"
       | "end-grace"
       | "key-lost"
@@ -115,6 +116,12 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     case "shutdown-slow": {
       const host = resolve(action.node);
       if (host !== null) host.shutdownSlowUntilUs = Math.min(world.nowUs + action.forUs, world.faultsEndUs);
+      return host !== null;
+    }
+    case "shutdown-ignored": {
+      const host = resolve(action.node);
+      if (host !== null)
+        host.shutdownIgnoredUntilUs = Math.min(world.nowUs + action.forUs, world.faultsEndUs);
       return host !== null;
     }
     case "downgrade": {

@@ -29,7 +29,7 @@ export type HypervisorWorld = Timeline & {
   readonly domainChecker: DomainChecker;
   readonly relocateAfterUs: number;
   readonly bootGraceUs: number;
-  readonly shutdownGraceUs: number;
+  readonly shutdownGraceUs: number | null;
 };
 
 /** Simulates libvirt and QEMU for one boot of a host. The caller models their delays. */

@@ -5,7 +5,7 @@ import { failed, hasReleasedEnded, type Hypervisor } from "./hypervisor.ts";
 import type { GuestInstance, VmKernel } from "./kernel.ts";
 import { migrate } from "./migration.ts";
 import { fence, join } from "./san-steps.ts";
-import { mountForArrival, shutDown } from "./waiting-steps.ts";
+import { mountForArrival, askToShutDown } from "./waiting-steps.ts";
 
 const DONE: VmOutcome = { kind: "done" };
 const LIBVIRT_MIN_US = 20_000;
@@ -64,7 +64,7 @@ export function executeVmStep(
         });
       });
     case "shutdown-copy":
-      return shutDown(actuator, kernel, step, answer);
+      return askToShutDown(actuator, kernel, step, answer);
     case "start-copy":
       return start(actuator, hypervisor, step, answer);
     case "migrate-copy":

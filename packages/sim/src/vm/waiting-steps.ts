@@ -15,34 +15,32 @@ const POLL_US = 20_000;
 type Answer = (outcome: VmOutcome) => void;
 
 /**
- * Asks the guest to shut down, and kills it when the grace period ends. The guest must run and have its writes
- * acknowledged to finish. If the actuator dies, the guest still shuts down, but nothing kills it.
+ * Asks the guest to shut down. It must run and have its writes acknowledged to finish, and does so even if the actuator
+ * dies. A guest that ignores the request never acts on it.
  */
-export function shutDown(
+export function askToShutDown(
   actuator: LoopProcess,
   kernel: VmKernel,
-  { vm, graceUs }: VmStep & { kind: "shutdown-copy" },
+  { vm }: VmStep & { kind: "shutdown-copy" },
   answer: Answer,
 ): void {
   const { host, incarnation } = actuator;
-  actuator.performIfAlive(incarnation, "shutdown-copy", () => {
+  const ask = (): VmOutcome => {
     const instance = kernel.instances.get(vm);
-    const commandUs = host.commandUs();
-    const killAtUs = host.nowUs() + commandUs + graceUs;
+    if (instance === undefined) return { kind: "done" };
+    if (instance.state !== "running") return failed("TOOL_FAILED");
     const poll = (): void => {
-      const isAwaited = actuator.incarnation === incarnation;
-      if (instance === undefined || kernel.instances.get(vm) !== instance)
-        return isAwaited ? answer({ kind: "done" }) : undefined;
-      const isDone =
-        instance.state === "running" && !kernel.hasQueued(vm) && host.nowUs() >= host.shutdownSlowUntilUs;
-      if (!isDone && !(isAwaited && host.nowUs() >= killAtUs)) return host.inThisBoot(POLL_US, poll);
-      kernel.end(vm, isDone ? "shut-down" : "destroyed");
-      if (!isDone) host.world.countFault("vm-shutdown-forced");
-      if (isAwaited) answer(isDone ? { kind: "done" } : { kind: "done", forced: true });
-      else kernel.notifyChanged();
+      if (kernel.instances.get(vm) !== instance) return;
+      if (instance.state !== "running" || kernel.hasQueued(vm) || host.nowUs() < host.shutdownSlowUntilUs)
+        return host.inThisBoot(POLL_US, poll);
+      kernel.end(vm, "shut-down");
+      kernel.notifyChanged();
     };
-    host.inThisBoot(commandUs + host.random("machines").between(SHUTDOWN_MIN_US, SHUTDOWN_MAX_US), poll);
-  });
+    if (host.nowUs() < host.shutdownIgnoredUntilUs) host.world.countFault("vm-shutdown-ignored");
+    else host.inThisBoot(host.random("machines").between(SHUTDOWN_MIN_US, SHUTDOWN_MAX_US), poll);
+    return { kind: "done" };
+  };
+  actuator.sendCommand(incarnation, "shutdown-copy", ask, answer);
 }
 
 /** Mounts the export for the target of a live migration. Behind a closed gate, that lasts until a timeout or an abort. */

@@ -162,6 +162,7 @@ export function applyFault(world: World, action: FaultKind): boolean {
     case "array-slow":
     case "start-slow":
     case "shutdown-slow":
+    case "shutdown-ignored":
     case "downgrade":
     case "end-grace":
     case "key-lost":

@@ -42,7 +42,7 @@ export class World extends Timeline {
   readonly vmNames: readonly string[];
   readonly relocateAfterUs: number;
   readonly bootGraceUs: number;
-  readonly shutdownGraceUs: number;
+  readonly shutdownGraceUs: number | null;
   readonly libvirtTools: Schedule["libvirtTools"];
   readonly domainChecker = new DomainChecker((invariant, message) =>
     this.checker.violate(invariant, message),
@@ -73,7 +73,7 @@ export class World extends Timeline {
     this.vmNames = vmNames(schedule.machines ?? 0);
     this.relocateAfterUs = schedule.relocateAfterUs ?? 0;
     this.bootGraceUs = schedule.bootGraceUs ?? 3_000_000;
-    this.shutdownGraceUs = schedule.shutdownGraceUs ?? 1_000_000;
+    this.shutdownGraceUs = schedule.shutdownGraceUs === undefined ? 1_000_000 : schedule.shutdownGraceUs;
     this.libvirtTools = schedule.libvirtTools;
     const hasVms = this.vmNames.length > 0;
     this.commandChecker = hasVms

@@ -186,13 +186,9 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
     case "destroy-copy":
       await destroy(step, deps);
       return DONE;
-    case "shutdown-copy": {
-      const isInTime = await hypervisor.shutDown(step.vm, Math.round(step.graceUs / 1000), () =>
-        deps.storage.abort(step.vm),
-      );
-      if (isInTime) await deps.storage.leaveAfterEnd(step.vm);
-      return isInTime ? DONE : { kind: "done", forced: true };
-    }
+    case "shutdown-copy":
+      await hypervisor.askToShutDown(step.vm);
+      return DONE;
     case "migrate-copy":
       await deps.domains().prepareMigration(step.vm);
       await deps.migrations.send(step);

@@ -105,6 +105,9 @@ argument_specs:
             type: str
             choices: ["restart", "stay-off"]
             description: "What happens to a guest that shuts itself down. With `libvirt_tools: follow` the default is `stay-off`."
+          shutdown_grace:
+            type: str
+            description: "How long the guest may take to shut down before it is forced off. Such as 30s or 5m."
           hosts:
             type: list
             elements: str

@@ -24,6 +24,7 @@ import {
 import type { Bus } from "@quorate/runtime";
 import { someNames } from "../rules/rule-rows.ts";
 import { setMaintenanceUntil } from "@quorate/corosync-conf";
+import { ForcedStops } from "../vm/forced-stops.ts";
 import { MoveLog } from "../vm/move-log.ts";
 import type { CommandResult } from "../../output.ts";
 import { type Committed, moveMaster, propose, withBus, withLocalTime } from "../config/change.ts";
@@ -184,14 +185,18 @@ async function waitUntilEmpty(
     if (config.machines === undefined) return empty();
     let hasPrintedHint = false;
     const advised = new Set<string>();
+    let forced: ForcedStops | undefined;
     while (Date.now() < untilMs) {
       const { own, master } = await fetchVmKnowledge(bus, nodeId, { vms: log.vms, node });
       const lines = vmLines(own, master);
+      forced ??= new ForcedStops({ own, master });
       const failures = new Map(master?.table.map(({ vm, moveFailure }) => [vm, moveFailure]));
       for (const line of lines.filter((each) => log.has(each.vm) || isHere(each, node))) {
         const where =
           line.node === null ? "between two hosts" : `${stateText(line.state)} on node ${line.node}`;
-        const news = log.lines(line, where, failures.get(line.vm), performance.now());
+        const news =
+          forced.news({ own, master }, line.vm) +
+          log.lines(line, where, failures.get(line.vm), performance.now());
         if (news !== "") progress(news);
       }
       const here = lines.filter((line) => isHere(line, node));

@@ -1,12 +1,12 @@
 /** Restarts a VM that cannot be switched to its replicated disks while it runs. */
 import { nullIfExpected, QuorateError, quotedForShell } from "@quorate/contracts";
-import { ASK_LIMIT_MS, fetchVmKnowledge, stateText, type VmLine, vmLines } from "@quorate/queries";
+import { ASK_LIMIT_MS, fetchVmKnowledge, stateText, stopNotes, type VmLine, vmLines } from "@quorate/queries";
 import { issuer } from "@quorate/runtime";
 import { retryTransient } from "../../retry.ts";
+import { ForcedStops } from "../vm/forced-stops.ts";
 import type { CopyLog } from "./copy-log.ts";
 import { type Dialogue, lineIn } from "./dialogue.ts";
 
-/** This allows for a guest that ignores the request to shut down. */
 const RESTART_LIMIT_MS = 600_000;
 const POLL_MS = 250;
 
@@ -17,12 +17,16 @@ export async function restartVm(dialogue: Dialogue, vm: string, log: CopyLog): P
   let term = await retryTransient(() => orderRestart(dialogue, vm), ["NOT_MASTER", "MACHINE_BUSY"]);
   dialogue.print([`${vm}: restarting`]);
   let waits: string | null = null;
+  let forced: ForcedStops | undefined;
   for (const endMs = dialogue.nowMs() + RESTART_LIMIT_MS; dialogue.nowMs() < endMs;) {
     await dialogue.sleep(POLL_MS);
     const known = await fetchVmKnowledge(bus, nodeId, { vms: [vm] }).catch(nullIfExpected);
     if (known === null) continue;
     const line = lineIn(vmLines(known.own, known.master), vm);
     if (line === undefined) continue;
+    forced ??= new ForcedStops(known);
+    const news = forced.news(known, vm).trimEnd();
+    if (news !== "") dialogue.print([news]);
     dialogue.print(log.lines(line, dialogue.nowMs()));
     if (hasBegun(line) && (line.state === "running" || line.wanted !== "running")) {
       const where = line.node === null ? "" : ` on node ${line.node}`;
@@ -35,8 +39,9 @@ export async function restartVm(dialogue: Dialogue, vm: string, log: CopyLog): P
         `${vm} was not restarted: ${refused.why}. Replication begins at its next start.`,
         `See \`quorate vm show ${name}\`. To try again: quorate vm replicate ${name} --restart`,
       );
-    if (line.blocked !== null && line.blocked !== waits) dialogue.print([line.blocked]);
-    waits = line.blocked;
+    const why = line.blocked ?? stopNotes(line, line.stopping).map((note) => `${vm}: ${note}`)[0] ?? null;
+    if (why !== null && why !== waits) dialogue.print([why]);
+    waits = why;
     // An order that has not begun is known only to the master that accepted it.
     if (line.replication?.copies.some(({ state }) => state === "awaiting-restart"))
       term = (await orderRestart(dialogue, vm, term).catch(nullIfExpected)) ?? term;

@@ -20,6 +20,11 @@ interface Change {
  */
 export async function requireVmRules(bus: Bus, nodeId: NodeId, change: Change): Promise<void> {
   await requireFeature(bus, nodeId, change, "vm-rules", rulesIn);
+  await requireFeature(bus, nodeId, change, "safe-defaults", ({ machines }) =>
+    (machines?.rules ?? []).flatMap(({ vm, shutdownGraceMs }) =>
+      shutdownGraceMs === undefined ? [] : `${vm} ${shutdownGraceMs}`,
+    ),
+  );
   await requireFeature(bus, nodeId, change, "libvirt-tools", ({ machines }) =>
     machines?.libvirtTools === "follow" ? ["follow"] : [],
   );

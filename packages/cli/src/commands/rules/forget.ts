@@ -4,18 +4,22 @@ import { fetchNamedVms, type NodeDirs, vmLines, groupLines } from "@quorate/quer
 import type { CommandResult } from "../../output.ts";
 import { configurationInForce } from "../config/change.ts";
 import { linesText } from "../replication/dialogue.ts";
+import { reachWanted } from "../vm/start-stop.ts";
+import type { WaitOptions } from "../vm/wait.ts";
+import { isActive } from "../vm/wanted-state.ts";
 import { forgetRecord, vmNamed, withVms } from "../vm/vms.ts";
 import { changeRules } from "./change-rules.ts";
 import { someNames } from "./rule-rows.ts";
 
 /**
- * Forgets a VM, and then removes its section, whose probe could get the next VM of that name restarted. Groups and the
+ * Stops and forgets a VM, and then removes its section, whose probe could get the next VM of that name restarted. Groups and the
  * `after` of other VMs are their rules too, so they stay. Repeating the command finishes an interrupted one.
  * `confirm` is called before a shutdown, and throws to prevent it.
  */
 export async function forgetVm(
   paths: NodeDirs,
   name: string,
+  wait: WaitOptions,
   confirm: (plan: string, declined: string) => Promise<void>,
 ): Promise<CommandResult> {
   const { lines, document, config } = await withVms(paths, async (bus, { nodeId }) => {
@@ -27,6 +31,7 @@ export async function forgetVm(
   const vm = vmNamed([...vms, ...declared], name);
   if (lines.some((line) => line.vm === vm && line.state !== "stopped"))
     await confirm(shutdownPlan(vm), `Nothing was done to ${vm}.`);
+  const forced = vms.includes(vm) ? await stopFirst(paths, vm, wait) : {};
   const { json, text } = vms.includes(vm)
     ? await forgetRecord(paths, vm)
     : { json: { vm, node: null, wanted: "undefined" }, text: `Quorate manages no VM ${vm}.\n` };
@@ -42,9 +47,31 @@ export async function forgetVm(
       "It stays in its groups. See: quorate group list",
   ];
   return {
-    json: { ...json, ...(hasRules ? { rulesRemoved: true } : {}) },
+    json: { ...json, ...forced, ...(hasRules ? { rulesRemoved: true } : {}) },
     text: text + notes.map((note) => (note === false ? "" : `${note}\n`)).join(""),
   };
+}
+
+/** A guest that does not shut down stays managed, so that its stop can be withdrawn or forced. */
+function stopFirst(paths: NodeDirs, vm: string, wait: WaitOptions): Promise<{ forced?: true }> {
+  return withVms(paths, async (bus, { nodeId }) => {
+    const known = await fetchNamedVms(bus, nodeId, [vm]);
+    const lines = vmLines(known.own, known.master).filter((line) => line.vm === vm);
+    if (known.master === null || !lines.some((line) => isActive(line) || line.state === "starting"))
+      return {};
+    const { machines } = await reachWanted(bus, nodeId, { known, lines }, "stopped", {
+      ...wait,
+      skipsLostHosts: true,
+    }).catch((error: unknown) => {
+      if (!(error instanceof QuorateError) || error.code !== "REQUEST_TIMEOUT") throw error;
+      throw new QuorateError(
+        error.code,
+        `${vm} is not forgotten. ${error.message}`,
+        `Repeat the command when it is off. To withdraw the stop: quorate vm start ${quotedForShell(vm)}`,
+      );
+    });
+    return machines[0]?.forced === true ? { forced: true } : {};
+  });
 }
 
 function shutdownPlan(vm: string): string {

@@ -1,7 +1,9 @@
-import { type KnownVms, type VmLine, migrationText, stateText } from "@quorate/queries";
+import { type KnownVms, type VmLine, migrationText, stateText, stopNotes } from "@quorate/queries";
 import { printable } from "@quorate/contracts";
 
 const PROGRESS_EVERY_MS = 5000;
+/** An ordinary shutdown is not worth a line. */
+const STOP_QUIET_MS = 10_000;
 /** A failure's time is computed from its age at each poll, so it varies by the duration of a request. */
 const SAME_FAILURE_MS = 2000;
 
@@ -12,7 +14,13 @@ export class MoveLog {
   readonly #beganMs: number;
   readonly #printed = new Map<
     string,
-    { state?: string; progressAtMs?: number; failedAtMs?: number; hint?: string | undefined }
+    {
+      state?: string;
+      progressAtMs?: number;
+      failedAtMs?: number;
+      stopNoteAtMs?: number;
+      hint?: string | undefined;
+    }
   >();
 
   constructor(beganMs: number) {
@@ -54,6 +62,10 @@ export class MoveLog {
     const isQuiet = isSwitching && blocked === null && printed.state !== undefined;
     if (now !== printed.state && !isQuiet) lines.push(now);
     printed.state = now;
+    if (line.stopping !== undefined && nowMs >= (printed.stopNoteAtMs ??= nowMs + STOP_QUIET_MS)) {
+      lines.push(...stopNotes(line, line.stopping).map((note) => `${vm}: ${note}`));
+      printed.stopNoteAtMs = Infinity;
+    }
     if (migration !== undefined && nowMs >= (printed.progressAtMs ?? -Infinity) + PROGRESS_EVERY_MS) {
       lines.push(`${vm}: ${migrationText(migration)}`);
       printed.progressAtMs = nowMs;

@@ -1,10 +1,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import {
   ASK_LIMIT_MS,
+  aboutVm,
   groupWarnings,
   type KnownVms,
   fetchNamedVms,
   stateText,
+  stopNotes,
   type VmLine,
   vmLines,
   type NodeDirs,
@@ -12,6 +14,7 @@ import {
 import { type MovePurpose, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { type Bus, issuer } from "@quorate/runtime";
+import { askToForceOff, ForcedStops, limitNotes, refuseForceOnOlderHosts } from "./forced-stops.ts";
 import { MoveLog } from "./move-log.ts";
 import type { CommandResult } from "../../output.ts";
 import { retryTransient } from "../../retry.ts";
@@ -27,6 +30,10 @@ const POLL_MS = 250;
 export interface MoveOptions {
   /** In MiB/s; 0 lifts the configuration's limit. */
   readonly bandwidth?: number;
+  /** If the VM is moved by a restart, its guest is forced off. */
+  readonly force?: boolean;
+  /** How long the command waits while nothing happens. */
+  readonly timeout?: number;
   /** Set if the master has planned the move. */
   readonly purpose?: MovePurpose;
 }
@@ -37,7 +44,7 @@ export async function moveVm(
   name: string,
   wanted: string,
   progress: (text: string) => void,
-  { bandwidth, purpose }: MoveOptions = {},
+  { bandwidth, purpose, force = false, timeout = IDLE_LIMIT_MS }: MoveOptions = {},
 ): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
     const to = await nodeNamed(bus, nodeId, wanted);
@@ -60,23 +67,34 @@ export async function moveVm(
         "knows no --bandwidth",
         `run on node ${from}: virsh migrate-setspeed ${quotedForShell(vm)} ${bandwidth}`,
       );
+    if (force) refuseForceOnOlderHosts(known, [lineOf(lines, name)]);
     const order = { vm, to, bandwidthMibPerS: bandwidth, purpose, by: issuer() };
-    await bus.request("failover-actuator", "machine-move", asked.node, order, ASK_LIMIT_MS);
+    // The command may be repeated with --force while the guest of a move by restart is being waited for.
+    const { movingTo, stopping } = lineOf(lines, name);
+    if (movingTo !== to || stopping === undefined)
+      await bus.request("failover-actuator", "machine-move", asked.node, order, ASK_LIMIT_MS);
     // A move that breaks a group only gets a warning, because released versions accepted it.
     const warnings = purpose === undefined ? groupWarnings(known.own.groups, lines, vm, to) : [];
     for (const warning of warnings) progress(`warning: ${warning}\n`);
     const log = new MoveLog(began);
     const show = `See: quorate vm show ${quotedForShell(vm)}`;
-    let [begun, activeMs] = [false, began];
-    for (; performance.now() - activeMs < IDLE_LIMIT_MS; await delay(POLL_MS)) {
+    const forced = new ForcedStops(known);
+    let [begun, activeMs, isRestart] = [false, began, false];
+    let waits: string[] = [];
+    for (; performance.now() - activeMs < timeout; await delay(POLL_MS)) {
       const { own, master } = await fetchDuringMove(bus, nodeId, vm);
       const line = lineOf(vmLines(own, master), vm);
       const entry = master?.table.find((each) => each.vm === vm);
       const nowMs = performance.now();
+      waits = stopNotes(line, line.stopping).map((note) => aboutVm(vm, note));
+      if (entry?.isRestarting === true && force) await askToForceOff(bus, { own, master }, line);
+      if (entry?.isRestarting === true && !force && !isRestart) progress(limitNotes({ own, master }, [line]));
+      isRestart ||= entry?.isRestarting === true;
+      progress(forced.news({ own, master }, vm));
       if (runsOn(line, to)) {
         const tookMs = Math.round(nowMs - began);
         return {
-          json: { vm, node: to, tookMs, ...(warnings.length === 0 ? {} : { warnings }) },
+          json: { vm, node: to, tookMs, ...forced.json(vm), ...(warnings.length === 0 ? {} : { warnings }) },
           text: `${vm} runs on node ${to}; it took ${(tookMs / 1000).toFixed(1)} s.\n`,
         };
       }
@@ -122,7 +140,9 @@ export async function moveVm(
       const text = log.lines(line, stateText(line.state), entry?.moveFailure, nowMs);
       if (text !== "") progress(text);
     }
-    throw new QuorateError("REQUEST_TIMEOUT", `${vm} is not on node ${to} yet.`, show);
+    const withdraw = `The move stays in effect. To withdraw it: quorate vm start ${quotedForShell(vm)}`;
+    const message = [`${vm} is not on node ${to} yet.`, ...waits].join("\n");
+    throw new QuorateError("REQUEST_TIMEOUT", message, waits.length === 0 ? show : withdraw);
   });
 }
 
@@ -173,11 +193,13 @@ export async function cancelMove(paths: NodeDirs, name: string): Promise<Command
       { vm, by: issuer() },
       ASK_LIMIT_MS,
     );
+    const isRestart =
+      known.master?.table.some((each) => each.vm === vm && each.isRestarting === true) === true;
     const outcome = async () => {
       const { own, master } = await fetchNamedVms(bus, nodeId, [vm]);
       const line = lineOf(vmLines(own, master), vm);
       if (line.movingTo !== null || master?.table.some((each) => each.vm === vm) !== true) return null;
-      if (line.node === to) {
+      if (line.node === to && to !== from) {
         const message = `It was too late: ${vm} has arrived on node ${to}.`;
         throw new QuorateError(
           "MACHINE_BUSY",
@@ -186,7 +208,7 @@ export async function cancelMove(paths: NodeDirs, name: string): Promise<Command
         );
       }
       const where = line.node === null ? "" : ` on node ${line.node}`;
-      const text = `The migration of ${vm} to node ${to} is cancelled. It is ${stateText(line.state)}${where}.\n`;
+      const text = `The ${isRestart ? "restart" : "migration"} of ${vm} ${isRestart ? "on" : "to"} node ${to} is cancelled. It is ${stateText(line.state)}${where}.\n`;
       return {
         json: { vm, node: line.node, to },
         text: line.blocked === null ? text : `${text}${line.blocked}\n`,

@@ -13,11 +13,19 @@ import {
   linesOf,
   type NodeDirs,
   stateText,
+  stopNotes,
   type VmKnowledge,
   type VmLine,
 } from "@quorate/queries";
 import { type Bus, issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
+import {
+  askToForceOff,
+  ForcedStops,
+  limitNotes,
+  placementOf,
+  refuseForceOnOlderHosts,
+} from "./forced-stops.ts";
 import { asFailure, stoppedAt } from "./outcomes.ts";
 import { requireNamesOrAll, selectVms } from "./select-vms.ts";
 import { lineOf, withVms } from "./vms.ts";
@@ -34,14 +42,16 @@ export async function restartVms(
     const { known, lines: selected } = await selectVms(bus, nodeId, all ? "all" : names);
     const lines = all ? selected.filter(({ wanted }) => wanted === "running") : selected;
     for (const line of lines) requireRunning(known, line);
+    if (wait.force === true) refuseForceOnOlderHosts(known, lines);
+    const forced = new ForcedStops(known);
     const vms = lines.map(({ vm }) => vm);
     const machines = [];
     // One at a time, so that a bad definition or update takes down only one VM.
     for (const vm of vms) {
-      const reached = await restart(bus, nodeId, vm, wait).catch(asFailure);
+      const reached = await restart(bus, nodeId, vm, wait, forced).catch(asFailure);
       if (reached instanceof QuorateError) throw vms.length === 1 ? reached : stoppedAt(reached, vms, vm);
       wait.progress(reachedText(reached));
-      machines.push({ vm, node: reached.get(vm) });
+      machines.push({ vm, node: reached.get(vm), ...forced.json(vm) });
     }
     return {
       json: names.length === 1 ? machines[0] : { machines },
@@ -50,14 +60,30 @@ export async function restartVms(
   });
 }
 
-async function restart(bus: Bus, nodeId: NodeId, vm: string, wait: WaitOptions) {
+async function restart(bus: Bus, nodeId: NodeId, vm: string, wait: WaitOptions, forced: ForcedStops) {
   const before = await fetchNamedVms(bus, nodeId, [vm]);
-  const placement = requireRunning(before, lineOf(linesOf(before), vm));
-  await order(bus, nodeId, vm, placement);
-  wait.progress(`Restarting ${printable(vm)}.\n`);
+  const first = lineOf(linesOf(before), vm);
+  const placement = requireRunning(before, first);
+  // The master would refuse the order if the guest is being shut down with its host.
+  if (wait.force !== true || first.stopping === undefined) await order(bus, nodeId, vm, placement);
+  wait.progress(`Restarting ${printable(vm)}.\n${wait.force === true ? "" : limitNotes(before, [first])}`);
+  let wasOrdered = false;
   const whyNotYet = async (known: VmKnowledge, line: VmLine) => {
+    wait.progress(forced.news(known, vm));
     if (known.master === null || !isSameJson(placementOf(known, line), placement)) return null;
+    if (wait.force === true) await askToForceOff(bus, known, line);
     const isOrdered = known.master.table.some((each) => each.vm === vm && each.isRestarting === true);
+    wasOrdered ||= isOrdered;
+    if (
+      wasOrdered &&
+      !isOrdered &&
+      known.master.refusedMoves?.some((each) => each.vm === vm && each.isCancelled === true)
+    )
+      throw new QuorateError(
+        "MACHINE_BUSY",
+        `The restart of ${vm} was withdrawn while this command waited.`,
+        `See by whom: quorate why vm:${quotedForShell(vm)}`,
+      );
     // It would arrive under a new placement, as after a restart.
     if (!isOrdered && line.movingTo !== null)
       throw new QuorateError(
@@ -70,21 +96,17 @@ async function restart(bus: Bus, nodeId: NodeId, vm: string, wait: WaitOptions) 
     if (!isActive(line)) return null;
     return refusal instanceof QuorateError
       ? `it still runs, and the order was not accepted again: ${refusal.message}`
-      : "its guest has not shut down yet";
+      : (stopNotes(line, line.stopping)[0] ?? "its guest has not shut down yet");
   };
-  const hint = `A restart that has begun continues. To follow it: quorate vm show ${quotedForShell(vm)}`;
+  const hint = `A restart that has begun continues. While the guest still runs, this withdraws it: quorate vm start ${quotedForShell(vm)}`;
   return untilWanted(bus, nodeId, { vms: [vm], wanted: "running", whyNotYet, hint }, wait);
-}
-
-function placementOf({ own, master }: VmKnowledge, { vm, node }: VmLine): PlacementName | null {
-  const report = (master ?? own).reports.find((each) => each.node === node);
-  return report?.copies.find((each) => each.vm === vm)?.placement ?? null;
 }
 
 function requireRunning(known: VmKnowledge, line: VmLine): PlacementName {
   const { vm, state, wanted } = line;
   const placement = placementOf(known, line);
-  if (wanted === "running" && state === "running" && placement !== null) return placement;
+  if (wanted === "running" && (state === "running" || line.stopping !== undefined) && placement !== null)
+    return placement;
   const [why, hint] =
     wanted === "running"
       ? [`its state is ${stateText(state)}`, "See: quorate vm show"]

@@ -12,11 +12,15 @@ interface Sent {
   readonly pending?: true;
 }
 
-/** `known` is from before the commands were sent. */
+/** `known` is from before the commands were sent. `withdrawn` are the VMs whose restart was withdrawn. */
 export function startStopText(
   known: VmKnowledge,
   sent: readonly Sent[],
-  { wanted, isSingle }: { wanted: Wanted; isSingle: boolean },
+  {
+    wanted,
+    isSingle,
+    withdrawn: restarts = [],
+  }: { wanted: Wanted; isSingle: boolean; withdrawn?: readonly string[] },
 ): string {
   if (sent.length === 0) return "Quorate manages no VMs.\n";
   const { own, master } = known;
@@ -24,7 +28,10 @@ export function startStopText(
   // Either this node or the master may be the first to learn of an earlier command.
   const wantedHere = new Map(vmLines(own, null).map((line) => [line.vm, line.wanted]));
   const isDone = ({ vm }: Sent) =>
-    master !== null && wantedHere.get(vm) === wanted && isAsWanted(lines.get(vm), wanted);
+    master !== null &&
+    !restarts.includes(vm) &&
+    wantedHere.get(vm) === wanted &&
+    isAsWanted(lines.get(vm), wanted);
   const conflicts = new Map(
     wanted === "running" ? master?.diskConflicts?.map((each) => [each.vm, each]) : [],
   );
@@ -32,9 +39,12 @@ export function startStopText(
   const paused = wanted === "running" ? left.filter(({ vm }) => staysPaused(lines.get(vm))) : [];
   const unstopped = new Set(
     wanted === "running"
-      ? linesOf(known)
-          .filter(isStopPending)
-          .map(({ vm }) => vm)
+      ? [
+          ...linesOf(known)
+            .filter(isStopPending)
+            .map(({ vm }) => vm),
+          ...restarts,
+        ]
       : [],
   );
   const withdrawn = left.filter(({ vm }) => unstopped.has(vm));

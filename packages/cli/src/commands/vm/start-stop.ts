@@ -1,16 +1,17 @@
 /** `quorate vm start` and `quorate vm stop`. */
 import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
-import type { NodeDirs, VmLine } from "@quorate/queries";
-import type { Bus } from "@quorate/runtime";
+import { ASK_LIMIT_MS, type NodeDirs, type VmKnowledge, type VmLine } from "@quorate/queries";
+import { type Bus, issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { someNames } from "../rules/rule-rows.ts";
-import { stoppedAt } from "./outcomes.ts";
+import { askToForceOff, ForcedStops, limitNotes, refuseForceOnOlderHosts } from "./forced-stops.ts";
+import { asFailure, stoppedAt } from "./outcomes.ts";
 import { pendingJson } from "./pending.ts";
 import { requireNamesOrAll, type Selection, selectVms } from "./select-vms.ts";
 import { startStopText } from "./start-stop-text.ts";
 import { prepareCommand, withVms } from "./vms.ts";
 import { reachedText, untilWanted, type WaitOptions } from "./wait.ts";
-import { isStopPending, type Wanted } from "./wanted-state.ts";
+import { isActive, isStopPending, type Wanted } from "./wanted-state.ts";
 
 export async function startOrStop(
   paths: NodeDirs,
@@ -20,19 +21,83 @@ export async function startOrStop(
   requireNamesOrAll(wanted === "running" ? "start" : "stop", names, all);
   return withVms(paths, async (bus, { nodeId }) => {
     const selection = await selectVms(bus, nodeId, all ? "all" : names);
-    if (wait !== null && wanted === "running") refusePendingStops(selection.lines);
-    const sent = await sendWanted(bus, nodeId, selection, wanted);
+    const { known, lines } = selection;
     const isSingle = names.length === 1;
     const jsonOf = (machines: readonly object[]) => (isSingle ? machines[0] : { machines });
-    if (wait === null || sent.length === 0)
-      return { json: jsonOf(sent), text: startStopText(selection.known, sent, { wanted, isSingle }) };
-    const hint = "The command is stored, and stays in effect. To follow it: quorate vm list";
-    const reached = await untilWanted(bus, nodeId, { vms: sent.map(({ vm }) => vm), wanted, hint }, wait);
-    return {
-      json: jsonOf(sent.map(({ vm, node }) => ({ vm, node: reached.get(vm) ?? node, wanted }))),
-      text: reachedText(reached),
-    };
+    if (wait !== null && lines.length > 0) {
+      const { machines, reached } = await reachWanted(bus, nodeId, selection, wanted, wait);
+      return { json: jsonOf(machines), text: reachedText(reached) };
+    }
+    const sent = await sendWanted(bus, nodeId, selection, wanted);
+    const withdrawn = wanted === "running" ? await withdrawRestarts(bus, nodeId, selection) : [];
+    const limits = wanted === "stopped" ? limitNotes(known, lines) : "";
+    return { json: jsonOf(sent), text: startStopText(known, sent, { wanted, isSingle, withdrawn }) + limits };
   });
+}
+
+/** Sends the command, and waits until it is carried out. Throws QuorateError. */
+export async function reachWanted(
+  bus: Bus,
+  nodeId: NodeId,
+  selection: Selection,
+  wanted: Wanted,
+  wait: WaitOptions,
+) {
+  const { known: before, lines } = selection;
+  if (wanted === "running") refusePendingStops(lines);
+  if (wait.force === true) refuseForceOnOlderHosts(before, lines);
+  const sent = await sendWanted(bus, nodeId, selection, wanted);
+  if (wanted === "stopped" && wait.force !== true) wait.progress(limitNotes(before, lines));
+  const forced = new ForcedStops(before);
+  const whyNotYet = async (known: VmKnowledge, line: VmLine) => {
+    wait.progress(forced.news(known, line.vm));
+    if (wait.force === true && line.wanted === "stopped") await askToForceOff(bus, known, line);
+    return null;
+  };
+  const vms = sent.map(({ vm }) => vm);
+  const next =
+    wanted === "running" || !lines.some(isActive)
+      ? "To follow it: quorate vm list"
+      : `To withdraw it: quorate vm start ${lines
+          .filter(isActive)
+          .map(({ vm }) => quotedForShell(vm))
+          .join(" ")}`;
+  const hint = `The command is stored, and stays in effect. ${next}`;
+  const reached = await untilWanted(bus, nodeId, { vms, wanted, hint, whyNotYet }, wait);
+  const machines = sent.map(({ vm, node }) => ({
+    vm,
+    node: reached.get(vm) ?? node,
+    wanted,
+    ...forced.json(vm),
+  }));
+  return { machines, reached };
+}
+
+/** Only the master knows of a restart, or of a move by one. Returns the VMs whose restart it has withdrawn. */
+async function withdrawRestarts(bus: Bus, nodeId: NodeId, { known, lines }: Selection): Promise<string[]> {
+  const restarting = new Set(
+    known.master?.table.flatMap(({ vm, isRestarting }) => (isRestarting === true ? vm : [])),
+  );
+  const vms = lines.map(({ vm }) => vm).filter((vm) => restarting.has(vm));
+  if (vms.length === 0) return [];
+  const { leader } = (await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS)).quorum;
+  // A master that has changed knows nothing of the restart any more.
+  if (leader === null) return vms;
+  const withdrawn = [];
+  for (const vm of vms) {
+    const asked = bus.request(
+      "failover-actuator",
+      "machine-cancel-move",
+      leader,
+      { vm, by: issuer() },
+      ASK_LIMIT_MS,
+    );
+    const refusal = await asked.then(() => null, asFailure);
+    // That is the answer for a failed guest, and for one that has ended meanwhile. Both are about to start.
+    if (refusal === null) withdrawn.push(vm);
+    else if (refusal.code !== "MACHINE_BUSY") throw refusal;
+  }
+  return withdrawn;
 }
 
 /** Ends at the first VM whose command fails. Throws QuorateError. */
@@ -66,6 +131,6 @@ function refusePendingStops(lines: readonly VmLine[]): void {
   throw new QuorateError(
     "MACHINE_BUSY",
     `The shutdown of ${someNames(vms)} has not finished. Nothing was changed.`,
-    `Wait for it first: quorate vm stop --wait ${vms.map(quotedForShell).join(" ")}`,
+    `Without --wait, this command withdraws the stop. Or wait for it first: quorate vm stop --wait ${vms.map(quotedForShell).join(" ")}`,
   );
 }

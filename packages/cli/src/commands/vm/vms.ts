@@ -222,7 +222,7 @@ export function policiesText({ prio, move, relocateAfterMs }: Policies): string 
   ].join(", ");
 }
 
-/** Shuts a VM down and stops managing it. The text says what will happen, because only the command is awaited. */
+/** Stops managing a VM. If it may still run, as on a host that is away, its shutdown is not awaited. */
 export async function forgetRecord(paths: NodeDirs, name: string): Promise<CommandResult & { json: object }> {
   return withVms(paths, async (bus, { nodeId }) => {
     const known = await fetchNamedVms(bus, nodeId, [name]);
@@ -233,7 +233,9 @@ export async function forgetRecord(paths: NodeDirs, name: string): Promise<Comma
     const node = recorded?.node ?? line.keeper;
     const kept = keptCopiesNotes(line);
     const copies = kept.length === 0 ? {} : { replication: line.replication };
-    const sentence = `Quorate will shut down ${vm} on node ${node} and forget it. Its disks are kept.`;
+    const what =
+      line.state === "stopped" ? `has forgotten ${vm}` : `will shut down ${vm} on node ${node} and forget it`;
+    const sentence = `Quorate ${what}. Its disks are kept.`;
     return {
       json: { vm, node, wanted, ...copies, ...pendingJson(recorded) },
       text: `${[sentence, ...kept.map(printable)].join("\n")}\n${pendingText(recorded)}`,

@@ -16,6 +16,10 @@ const QUIET_MS = 3000;
 export interface WaitOptions {
   readonly limitMs: number;
   readonly progress: (text: string) => void;
+  /** A guest that is to stop is forced off instead of waited for. */
+  readonly force?: boolean;
+  /** The wait for a VM ends if its host is lost. */
+  readonly skipsLostHosts?: boolean;
 }
 
 interface Goal {
@@ -35,7 +39,7 @@ export async function untilWanted(
   bus: Bus,
   nodeId: NodeId,
   { vms, wanted, hint, whyNotYet }: Goal,
-  { limitMs, progress }: WaitOptions,
+  { limitMs, progress, skipsLostHosts = false }: WaitOptions,
 ): Promise<Reached> {
   const reached = new Map<string, NodeId | null>();
   const open = new Map(vms.map((vm) => [vm, ""]));
@@ -60,7 +64,8 @@ export async function untilWanted(
         line === undefined
           ? "it is not listed, and may have been forgotten"
           : ((await whyNotYet?.(known, line)) ?? reasonOf(line));
-      if (reason !== null) open.set(vm, reason);
+      const isLost = known.master !== null && (line?.state === "down" || line?.state === "unknown");
+      if (reason !== null && !(skipsLostHosts && isLost)) open.set(vm, reason);
       else {
         open.delete(vm);
         reached.set(vm, line?.node ?? null);

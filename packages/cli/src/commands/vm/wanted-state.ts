@@ -1,6 +1,5 @@
 /** Judges from one answer whether a VM has reached the state that a command asked for. */
-import { quotedForShell } from "@quorate/contracts";
-import { healthText, stateText, type VmKnowledge, type VmLine, VmStates } from "@quorate/queries";
+import { healthText, stateText, stopNotes, type VmKnowledge, type VmLine, VmStates } from "@quorate/queries";
 
 export type Wanted = "running" | "stopped";
 
@@ -9,7 +8,7 @@ export function isActive({ state }: VmLine): boolean {
   return !["starting", "stopped", "ended", "down", "unknown"].includes(state);
 }
 
-/** Hosts do not report whether they have begun such a VM's shutdown. */
+/** Nobody can tell whether such a guest has begun to shut down. */
 export function isStopPending(line: VmLine): boolean {
   return line.wanted === "stopped" && isActive(line);
 }
@@ -29,7 +28,9 @@ export function waitReasons({ own, master }: VmKnowledge, wanted: Wanted): (line
     // While it has an owner, a start may still be under way there.
     const isOff = line.state === "stopped" && line.node === null && !withInstance.has(line.vm);
     if (wanted === "running" ? isReady(line) : isOff) return null;
-    return line.blocked ?? line.troubles[0] ?? progressText(line, wanted);
+    return (
+      line.blocked ?? stopNotes(line, line.stopping)[0] ?? line.troubles[0] ?? progressText(line, wanted)
+    );
   };
 }
 
@@ -44,8 +45,7 @@ function progressText(line: VmLine, wanted: Wanted): string {
     return "its host has not released it yet";
   if (wanted === "stopped" && state === "down")
     return `it is down with node ${node}, which has to return and confirm the stop`;
-  if (wanted === "stopped" && state === "running" && node !== null)
-    return `it still runs on node ${node}, and is forced off if it does not shut down within shutdown_grace. To do that now, run there: virsh destroy ${quotedForShell(line.vm)}`;
+  if (wanted === "stopped" && state === "running" && node !== null) return `it still runs on node ${node}`;
   const health = wanted === "running" ? healthText(line) : null;
   return `its state is ${stateText(state)}${node === null ? "" : ` on node ${node}`}${health === null ? "" : `, and its health is ${health}`}`;
 }

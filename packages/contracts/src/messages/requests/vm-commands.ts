@@ -160,7 +160,15 @@ export const VM_COMMANDS = {
     answer: answer({}),
   })),
   /**
-   * Asks the master to cancel a VM's running or requested live migration. It answers as soon as it has accepted the
+   * Lets this node force the instance of this placement off, as soon as it is to stop. That holds for a few seconds, so the
+   * caller repeats the request.
+   */
+  "machine-force-off": verb(() => ({
+    request: z.object({ vm: VmIdSchema, placement: PlacementNameSchema, by: OptionalIssuerSchema }),
+    answer: answer({}),
+  })),
+  /**
+   * Asks the master to cancel a VM's restart, or its running or requested live migration. It answers as soon as it has accepted the
    * order.
    */
   "machine-cancel-move": verb(() => ({
@@ -182,13 +190,15 @@ export const VM_COMMANDS = {
   /**
    * Announces that this node is being stopped, so its VMs must leave within `leftMs`. The caller repeats the request
    * until `mayGo` is true, and ten seconds without one cancel the stop. With `keepsLocal`, VMs that cannot be
-   * migrated live keep running behind closed gates. With `stopsCluster`, all are shut down where they are.
+   * migrated live keep running behind closed gates. With `stopsCluster`, all are shut down where they are. With
+   * `canWait`, the caller would rather give the stop up than have a guest forced off.
    */
   "machine-leave": verb(() => ({
     request: z.object({
       leftMs: z.int().min(0),
       keepsLocal: z.boolean().optional(),
       stopsCluster: z.boolean().optional(),
+      canWait: z.boolean().optional(),
     }),
     answer: answer({
       /** What is happening to each VM that is still on this host. */

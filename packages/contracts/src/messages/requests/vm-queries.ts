@@ -80,7 +80,11 @@ const vmsShape = () => ({
   /** Set on the master: why each VM that should run does not. */
   blocked: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })),
   /** Set on the master: why the last requested move of a VM was refused. */
-  refusedMoves: z.array(z.object({ vm: VmIdSchema, to: NodeIdSchema, why: z.string() })).optional(),
+  refusedMoves: z
+    .array(
+      z.object({ vm: VmIdSchema, to: NodeIdSchema, why: z.string(), isCancelled: z.boolean().optional() }),
+    )
+    .optional(),
   /** The hosts that have a power device in this node's configuration. */
   powerDevices: z.array(NodeIdSchema).optional(),
   /** The affinity and anti-affinity groups in this node's configuration. */
@@ -94,6 +98,8 @@ const vmsShape = () => ({
     .optional(),
   /** This node's configuration has `libvirt_tools: follow`. */
   followsTools: z.boolean().optional(),
+  /** `machines.shutdown_grace`, if it is set. */
+  shutdownGraceMs: z.int().min(0).optional(),
   /** The rules of single VMs in this node's configuration. */
   rules: z.array(VmRulesSchema).optional(),
   /** This host's watchdog, if one is configured or armed. */

@@ -233,7 +233,7 @@ class Round {
 
   async #remove(): Promise<void> {
     const { managed } = this.#twins;
-    await managed.type("quorate vm forget $vm");
+    await managed.type("quorate vm forget --force $vm");
     const isForgotten = async () =>
       (await listVms(managed.host))?.machines.every(({ vm }) => vm !== managed.name) === true;
     await waitUntil(isForgotten, this.#options.settleMs, 500);

@@ -6,7 +6,7 @@ interface CancelDeps {
   readonly vmLoop: Pick<VmsLoop, "master" | "cluster" | "toMaster">;
 }
 
-/** Cancels a VM's live migration, or a pending request for one. This runs on the master. */
+/** Cancels a VM's restart or live migration, or a pending request for one. This runs on the master. */
 export function cancelMigration(
   deps: CancelDeps,
   { vm, by }: { vm: VmId; by?: Issuer | undefined },
@@ -15,11 +15,12 @@ export function cancelMigration(
   const { master, cluster } = deps.vmLoop;
   const state = master.stateOf(vm);
   const from = state?.owner ?? null;
-  const to = migrationOf(state)?.to ?? master.requestedTargetOf(vm);
+  const restart = state?.name === "restarting" && state.restart.hasFailed !== true ? state.restart : null;
+  const to = (migrationOf(state) ?? restart)?.to ?? master.requestedTargetOf(vm);
   if (from === null || to === undefined) {
     const isRestarting = restartOf(state) !== null;
     const message = isRestarting
-      ? `${vm} is being moved by a restart, and its guest was already asked to shut down.`
+      ? `${vm} is being restarted, and that cannot be cancelled any more.`
       : `${vm} is not being migrated.`;
     throw new QuorateError("MACHINE_BUSY", message, "See: quorate vm list");
   }

@@ -47,6 +47,7 @@ export function describe(deps: DescribeDeps, filter: VmFilter | undefined) {
     replicated: deps.replicatedVms().filter(isSelected),
     fencingNotes: deps.portals.notes.filter(isSelected),
     ...(host.config.followsTools === true && { followsTools: true }),
+    ...(host.config.shutdownGraceUs !== null && { shutdownGraceMs: host.config.shutdownGraceUs / 1000 }),
     ...(filter === undefined
       ? { ...describeHost(deps), featuresInUse: deps.featuresInUse() }
       : { problems: [] }),

@@ -78,6 +78,10 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
       return components.vmLoop.master.planArrival(arrival);
     }),
     bus.serve(service, "machine-restart-instance", (request) => restartInstance(components, request)),
+    bus.serve(service, "machine-force-off", (request) => {
+      components.vmLoop.toHost({ kind: "force-off", ...request });
+      return {};
+    }),
     bus.serve(service, "machine-plan-moves", ({ goal }) => answerPlanMoves(components, goal)),
     bus.serve(service, "machine-plan-drain", ({ node, undrained }) =>
       planForDrain(components, node, undrained),
