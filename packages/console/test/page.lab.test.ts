@@ -63,7 +63,9 @@ it("opens a VM's own page, keeps its name as text, and returns to the same table
 it("offers a vm-operator only what it may do, also at the address of another action", async () => {
   const page = await open("page=vm&vm=vm-1", {}, "vm-operator");
   const links = () => page.getByRole("group", { name: "Actions" }).getByRole("link").allInnerTexts();
-  await expect.poll(links).toEqual(["Show its screen", "Move it", "Restart it", "Shut it down"]);
+  await expect
+    .poll(links)
+    .toEqual(["Show its screen", "Move it", "Restart it", "Shut it down", "Force it off", "Force a restart"]);
   await page.getByRole("link", { name: "Restart it" }).click();
   await page.getByRole("button", { name: "Restart it", disabled: false }).waitFor();
   await page.goto(page.url().replace(/#.*/, "#do=reboot"));

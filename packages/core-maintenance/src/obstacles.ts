@@ -73,7 +73,8 @@ export function guestObstacle({ vms }: VmsView, host: NodeId): Wait | null {
   const first = asked.find(({ stopping }) => stopping?.hasLimit !== true) ?? asked[0];
   if (first === undefined) return null;
   const text = `${first.vm} has been asked to shut down, and still runs on node ${host}.`;
-  if (first.stopping?.hasLimit === true) return waitFor(text, "work");
+  if (first.stopping?.hasLimit === true)
+    return waitFor(`${text} It is forced off if it takes too long.`, "work");
   return waitFor(
     `${text} To allow forcing it off: quorate vm policy ${quotedForShell(first.vm)} --shutdown-grace 5m`,
     "guest",

@@ -79,7 +79,7 @@ function vmEvent({ hosts }: EventView, row: JournalRow): Finding | null {
   };
 }
 
-/** Whoever caused these may have been told of a success, or may not be watching any more. */
+/** The tool or command that caused these may have reported success, or may have returned long before. */
 function sideEffectEvent(row: JournalRow): Finding | null {
   const [{ code, message: text }, vm] = [row, vmOf(row)];
   if (vm === null || (code !== "VM_DOMAIN_RESTORED" && code !== "VM_ENDED_HARD")) return null;

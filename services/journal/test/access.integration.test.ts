@@ -95,12 +95,12 @@ describe("a role", () => {
     },
   );
 
-  it("vm-operator can give its actions nothing but one VM and a target", async () => {
+  it("vm-operator can give its actions nothing but one VM, a target and force", async () => {
     const fieldsOf = (name: string) =>
       ActionSchema.options.flatMap(({ shape: { action, ...rest } }) =>
         action.value === name ? Object.keys(rest) : [],
       );
-    expect(DAILY.map(fieldsOf)).toEqual([["vm"], ["vm"], ["vm"], ["vm", "node"]]);
+    expect(DAILY.map(fieldsOf)).toEqual([["vm"], ["vm", "force"], ["vm", "force"], ["vm", "node", "force"]]);
     cutBus();
     await host.send("POST", "/actions", bearer("vm-operator"), { action: "vm.stop", vm: "--all" });
     expect(host.recorded.at(-1)?.facts).toMatchObject({ command: "quorate vm stop -- --all" });

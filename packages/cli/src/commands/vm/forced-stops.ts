@@ -1,4 +1,4 @@
-/** A command's part in forced stops: it asks for one with `--force`, and tells of each, whoever has caused it. */
+/** A command's part in forced stops: it asks for one with `--force`, and tells of each, whatever its cause. */
 import {
   type ForcedStop,
   hostsWithout,
