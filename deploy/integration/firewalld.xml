@@ -6,4 +6,5 @@
   <port protocol="tcp" port="5407"/>
   <port protocol="tcp" port="17400-18399"/>
   <port protocol="tcp" port="49152-49215"/>
+  <protocol value="esp"/>
 </service>

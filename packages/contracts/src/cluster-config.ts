@@ -125,6 +125,8 @@ export const VmsConfigSchema = z.object({
   migrationBandwidthMibPerS: z.int().min(1).optional(),
   /** Missing means on. */
   migrationEncryption: z.literal("off").optional(),
+  /** Missing means on. */
+  replicationEncryption: z.literal("off").optional(),
   /** The MiB/s at which a host receives the resyncs of all its replicated disks together. */
   resyncMibPerS: z.int().min(1).optional(),
   /** How long a host may be away before its copies of replicated disks are rebuilt on others. */

@@ -117,6 +117,7 @@ export { type CommandSubject, seeVm } from "./replication/commands/subject.ts";
 export { copyToKeep, isSingle, withEnding, withPlainDisks } from "./replication/commands/unreplicate.ts";
 export { chooseCopy } from "./replication/commands/use-copy.ts";
 export { accessTo, isReleased, maySwitch } from "./replication/current.ts";
+export { type LinkPlan, planEncryption } from "./replication/encryption.ts";
 export { outdatedDiskWarnings } from "./replication/outdated-disks.ts";
 export { type RebuildView, whyRebuild } from "./replication/rebuild.ts";
 export { canTakeSecret, isSecretDue, secretFor, withSecret } from "./replication/secret.ts";

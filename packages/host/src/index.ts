@@ -83,6 +83,7 @@ export {
 export { switchDisks, switchObstacle } from "./storage/replicated/live-switch.ts";
 export type { LinkSettings } from "./storage/replicated/drbd-host.ts";
 export { createRealDrbd, type Drbd } from "./storage/replicated/drbd.ts";
+export { type IpsecKey, type IpsecState, stageOfPort } from "./storage/replicated/ipsec.ts";
 export { qcow2DevicesOf } from "./storage/replicated/leaked-clusters.ts";
 export { replicationMarks } from "./storage/replicated/replicated.ts";
 export { DISKS_MAXIMUM } from "./storage/replicated/resource-file.ts";

@@ -42,7 +42,9 @@ export {
   installStoredScript,
   SAVE_PACKAGE_SCRIPT,
   toDirectoryScript,
+  ALLOW_ENCRYPTION_SCRIPT,
   ANNOUNCE_DOWNGRADE_SCRIPT,
+  CLEAR_REPLICATION_SCRIPT,
   AWAIT_ROLLING_RESTART_SCRIPT,
   END_DOWNGRADE_SCRIPT,
 } from "./plan/scripts/package.ts";

@@ -147,6 +147,18 @@ describe("the rings of a new cluster", () => {
     expect(script).not.toContain("10.2.0.");
   });
 
+  it.each([
+    ["ufw", "ufw allow from 10.0.0.1/24 to any proto esp"],
+    ["firewalld", "source address=10.0.0.1/24 protocol value=esp accept"],
+  ] as const)("admit ESP in %s only on ring 0, where disks are replicated", (firewall, rule) => {
+    const { config } = clusterOn(hosts, { rings: [ONE] });
+    const facts = hosts.get("a") as HostFacts;
+    const units = { ...facts.units, libvirtd: { isThere: true, isActive: true, isEnabled: true } };
+    const script = openPortsScript({ ...facts, units, firewall }, { ...config, machines: {} as never });
+    expect(script).toContain(rule);
+    expect(script).not.toMatch(/10\.1\.0\.1\/24 (to any proto |protocol value=)esp/);
+  });
+
   it("leave out a host that lacks the network, with a note", () => {
     const partly = withInterface(having(stockHosts(), ETH2), ETH1, ["a", "c"]);
     const spec = { ...SPEC, rings: [ONE, TWO] };

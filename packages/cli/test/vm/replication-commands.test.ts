@@ -122,7 +122,7 @@ describe("vm replicate", () => {
       "10.0 GiB on node 4",
       "102.4 s",
       "17400",
-      "not encrypted",
+      "ESP",
       "shut down and started again",
       "Ctrl-C",
       "(50 %)",

@@ -58,6 +58,21 @@ export const REPLICATION_DECISIONS = {
     rule: "The master replaces the secret of each replicated VM when the hosts or their keys have changed, because every host stores it. The copies stay connected.",
     otherwise: "With the old secret, a removed host could have posed as the other copy.",
   },
+  DISKS_ENCRYPTED: {
+    weight: "notable",
+    rule: "A new copy connects only encrypted. One that has connected in clear changes over once an encrypted probe has passed between the two hosts.",
+    otherwise: "After a failed probe it would have stayed connected in clear.",
+  },
+  DISKS_IN_CLEAR: {
+    weight: "notable",
+    rule: "Encryption ends only by `machines.replication_encryption: off`, for a downgrade, or with a peer that reports an older version.",
+    otherwise: "With missing keys or a blocked network, the copies would have disconnected instead.",
+  },
+  DISK_ENCRYPTION_FAILED: {
+    weight: "notable",
+    rule: "Two hosts that share copies cannot exchange encrypted packets. Copies that have never been encrypted stay connected, and all others wait.",
+    otherwise: "It ends when a probe passes, which is tried every few seconds.",
+  },
   COPY_REMOVED: {
     weight: "notable",
     rule: "A copy is removed once a quorum has stored that it is replaced, or that the replication has ended.",

@@ -6,6 +6,15 @@ import { CopyVerificationSchema, VerificationSchema } from "./verification.ts";
 /** Each replicated VM gets one TCP port of this range, on both of its hosts. */
 export const REPLICATION_PORTS = { first: 17_400, last: 18_399 } as const;
 
+/** No VM gets this port of the range. `quorate check` tries the last one, in clear. */
+export const ENCRYPTION_PROBE_PORT = REPLICATION_PORTS.last - 1;
+
+/** `quorate upgrade` puts this file into the run directory before it installs a version that cannot encrypt. */
+export const CLEAR_REPLICATION_MARKER = "clear-replication";
+
+/** Tells Quorate's IPsec keys and policies from those of an IPsec daemon, which counts up from 1. */
+export const IPSEC_REQID = 0x7175_6f72;
+
 /** Names a replication or a copy. It becomes part of file names. */
 const RandomIdSchema = z.string().regex(/^[\da-f]{8}$/);
 
@@ -168,3 +177,43 @@ export const ReplicationPlanSchema = z.object({
   switchObstacle: z.string().optional(),
 });
 export type ReplicationPlan = z.infer<typeof ReplicationPlanSchema>;
+
+/**
+ * What a host's kernel does with the traffic of one copy. It accepts encrypted packets at every stage.
+ * - `sending`: it sends only encrypted.
+ * - `required`: it also accepts nothing else.
+ */
+const EncryptionStageSchema = z.enum(["clear", "sending", "required"]);
+export type EncryptionStage = z.infer<typeof EncryptionStageSchema>;
+
+/** By replication, for the copies that two hosts share. */
+const EncryptionStagesSchema = z.record(RandomIdSchema, EncryptionStageSchema);
+export type EncryptionStages = z.infer<typeof EncryptionStagesSchema>;
+
+const SpiSchema = z.uint32();
+/** For X25519, and for one exchange only. */
+const PublicKeySchema = z.base64url().length(43);
+
+/** Asks for a new key if `isDue`, or if the receiver lacks the one that the sender has in use. */
+const KeyRequestSchema = z.object({
+  inUse: SpiSchema.nullable(),
+  isDue: z.boolean(),
+  publicKey: PublicKeySchema,
+});
+export type KeyRequest = z.infer<typeof KeyRequestSchema>;
+
+const KeyAnswerSchema = z.object({ spi: SpiSchema, publicKey: PublicKeySchema });
+export type KeyAnswer = z.infer<typeof KeyAnswerSchema>;
+
+export const EncryptionRequestSchema = z.object({
+  from: NodeIdSchema,
+  stages: EncryptionStagesSchema,
+  key: KeyRequestSchema.optional(),
+});
+export type EncryptionRequest = z.infer<typeof EncryptionRequestSchema>;
+
+export const EncryptionAnswerSchema = z.object({
+  stages: EncryptionStagesSchema,
+  key: KeyAnswerSchema.optional(),
+});
+export type EncryptionAnswer = z.infer<typeof EncryptionAnswerSchema>;

@@ -157,6 +157,17 @@ export const VM_KEYS: readonly ReferenceKey[] = [
   },
   {
     section: "machines",
+    key: "replication_encryption",
+    type: { kind: "word", words: ["on", "off"] },
+    use: "honoured",
+    default: "on",
+    description:
+      "Whether the traffic of replicated disks is encrypted and authenticated by IPsec. The copies stay connected when it changes.",
+    tradeOff:
+      "Encryption takes processor time on both hosts, and the network must pass ESP. Without it, anybody on ring 0 can read and change the disks' data.",
+  },
+  {
+    section: "machines",
     key: "resync_bandwidth",
     type: { kind: "integer", minimum: 1, maximum: 4000 },
     use: "honoured",

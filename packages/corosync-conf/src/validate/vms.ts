@@ -49,6 +49,9 @@ export function readVms(
     liveMovesPerNode: typed.integerOrDefault("live_moves_per_node").value,
     ...(bandwidth === undefined ? {} : { migrationBandwidthMibPerS: bandwidth }),
     ...(typed.get("migration_encryption")?.value === "off" ? { migrationEncryption: "off" as const } : {}),
+    ...(typed.get("replication_encryption")?.value === "off"
+      ? { replicationEncryption: "off" as const }
+      : {}),
     ...(resyncMibPerS === undefined ? {} : { resyncMibPerS }),
     ...(rebuildAfterMs === undefined ? {} : { rebuildAfterMs }),
     ...(verifyDays === undefined ? {} : { verifyDays }),

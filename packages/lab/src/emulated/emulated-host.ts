@@ -10,6 +10,7 @@ import { join, relative } from "node:path";
 import { createInterface } from "node:readline";
 import type { Writable } from "node:stream";
 import { invariant, QuorateError } from "@quorate/contracts";
+import { capturePackets } from "../capture.ts";
 import { command, type CommandOptions, type CommandResult, DIE_WITH_PARENT, tryCommand } from "../command.ts";
 import type { DebianBedResources } from "../debian/debian-host.ts";
 import { UNUSED_INITCALLS } from "../guest/guests.ts";
@@ -177,6 +178,11 @@ export class EmulatedHost extends ShellHost {
   /** The command line that runs a further argument as a script on the host. */
   shell(): string[] {
     return this.#inBed(this.#ssh());
+  }
+
+  /** Captures on the cluster's network. */
+  capture(work: () => Promise<unknown>, filter: string): Promise<Buffer> {
+    return capturePackets(this.#inBed([]), this.#plan.port.name, work, filter);
   }
 
   async #createHardware(): Promise<void> {

@@ -13,6 +13,7 @@ import { createInterface } from "node:readline";
 import { type Duplex, PassThrough, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { invariant, QuorateError } from "@quorate/contracts";
+import { capturePackets } from "../capture.ts";
 import { command, type CommandOptions, type CommandResult, DIE_WITH_PARENT } from "../command.ts";
 import type { DebianBedResources } from "../debian/debian-host.ts";
 import { holdSwitchAndDisks } from "../debian/debian-hosts.ts";
@@ -153,6 +154,10 @@ export class UserModeHost extends ShellHost {
       for (const line of lines) onLine(line);
     });
     return stdin;
+  }
+
+  capture(work: () => Promise<unknown>): Promise<Buffer> {
+    return capturePackets(this.#inBed([]), this.name, work);
   }
 
   #start(script: string) {

@@ -50,6 +50,7 @@ export interface PairFault {
 
 export class ReplicatedPair {
   readonly bed: StorageBed;
+  isEncrypted = false;
   #owner: Member;
   #peer: Member;
   #record: Replication;
@@ -206,7 +207,9 @@ exec ${user} qemu-io -f raw -t none ${DEVICE} < <(${commands})`;
     member.input = host.follow(script, (line) => {
       this.#log.push(`${new Date().toISOString()} ${host.name}: ${line}`);
       if (!line.startsWith("{")) return;
-      const { commit, ...status } = JSON.parse(line) as { commit?: Replication };
+      const { commit, toPeer, ...status } = JSON.parse(line) as { commit?: Replication; toPeer?: object };
+      if (toPeer !== undefined)
+        this.#send(member === this.#owner ? this.#peer : this.#owner, { fromPeer: toPeer });
       Object.assign(member, status);
       if (commit !== undefined) this.#commit(member, commit);
       this.#tell();
@@ -217,7 +220,7 @@ exec ${user} qemu-io -f raw -t none ${DEVICE} < <(${commands})`;
   #commit(member: Member, next: Replication): void {
     const isNext = next.epoch === this.#record.epoch + 1;
     if (member.hasQuorum && isNext) this.#record = next;
-    this.#send(member, member.hasQuorum ? (isNext ? "stored" : "conflict") : "failed");
+    this.#send(member, { commit: member.hasQuorum ? (isNext ? "stored" : "conflict") : "failed" });
   }
 
   #tell(): void {
@@ -225,11 +228,14 @@ exec ${user} qemu-io -f raw -t none ${DEVICE} < <(${commands})`;
   }
 
   /** A host without a quorum learns of no commit and no report. */
-  #send(member: Member, commit?: string): void {
+  #send(member: Member, more: object = {}): void {
     const other = member === this.#owner ? this.#peer : this.#owner;
     if (member.hasQuorum) member.record = this.#record;
     const peer = member.hasQuorum && other.hasQuorum ? other.reports : [];
-    member.input?.write(`${JSON.stringify({ record: member.record, use: member.use, peer, commit })}\n`);
+    const encryption = { isOn: this.isEncrypted, isPeerOlder: false };
+    member.input?.write(
+      `${JSON.stringify({ record: member.record, use: member.use, peer, encryption, ...more })}\n`,
+    );
   }
 }
 

@@ -1,5 +1,6 @@
 /** The second copy of a running VM moves between three hosts. The storage server is the third. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { PCAP_HEADER_BYTES, REPLICATION_IN_CLEAR } from "../../src/capture.ts";
 import { question } from "../../src/cluster/query.ts";
 import { recentLogs, startCluster } from "../../src/emulated/cluster.ts";
 import { type EmulatedHost, LIMIT_MS } from "../../src/emulated/emulated-host.ts";
@@ -56,6 +57,37 @@ describe.runIf(process.arch === "x64")("the second copy of a running VM", () => 
     expect(stderr).toContain(why);
   });
 
+  it("is encrypted from its first block on, also after a flush of the policies, until a downgrade is announced", async () => {
+    const [owner, peer] = bed.hosts;
+    const bytesInClear = async (work: () => Promise<unknown>) => {
+      const packets = await owner.capture(work, REPLICATION_IN_CLEAR);
+      return packets.length - PCAP_HEADER_BYTES;
+    };
+    const onBoth = (script: string) => Promise.all(bed.hosts.map((host) => host.run(script)));
+    const untilRequired = () =>
+      onBoth("until ip xfrm policy list dir in | grep -q 'sport 17400'; do sleep 1; done");
+    const whileEncrypted = async () => {
+      await onOwner(`quorate vm replicate ${vm.name} --to ${peer.id} --yes`);
+      await onOwner("ip xfrm policy flush");
+      await untilRequired();
+      await untilCurrentOn(peer);
+      await vm.untilWrites(owner, Date.now());
+    };
+    expect(await bytesInClear(whileEncrypted)).toBe(0);
+
+    const connections = () => onOwner("dmesg | grep -c 'Handshake successful'");
+    const before = await connections();
+    await onBoth(`touch /run/quorate/clear-replication
+while ip xfrm policy list priority 17400 | grep -q .; do sleep 1; done`);
+    const writes = () => vm.untilWrites(owner, Date.now()).then(() => vm.untilWrites(owner, Date.now()));
+    expect(await bytesInClear(writes)).toBeGreaterThan(0);
+    await onBoth("rm /run/quorate/clear-replication");
+    await untilRequired();
+    expect(await bytesInClear(writes)).toBe(0);
+    expect(await connections()).toBe(before);
+    expect(await onOwner("quorate status || true")).not.toContain("DISK_ENCRYPTION_FAILED");
+  });
+
   it("is moved by --to, and the old one is deleted", async () => {
     for (const { id } of [bed.hosts[1], bed.server])
       await onOwner(`quorate vm replicate ${vm.name} --to ${id} --yes`);
@@ -87,6 +119,7 @@ quorate config apply /tmp/new.conf`);
     await untilCurrentOn(bed.hosts[1]);
     const logs = await Promise.all(bed.hosts.map((host) => host.run("quorate log --json --limit 1000")));
     expect(logs.join("")).toContain("DISK_SECRETS_REPLACED");
+    expect(await onOwner("ip xfrm state list nokeys")).not.toContain(bed.server.address);
     await expectSameInstanceAndData();
   });
 

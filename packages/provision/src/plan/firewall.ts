@@ -1,5 +1,5 @@
 /** Opens the cluster's ports in firewalld or ufw: only to the hosts' own networks, for good, and without a reload. */
-import { type ClusterConfig, quotedForShell } from "@quorate/contracts";
+import { type ClusterConfig, quotedForShell, REPLICATION_PORTS } from "@quorate/contracts";
 import { isInNetwork } from "@quorate/contracts/addresses";
 import type { HostFacts } from "./inspect/facts.ts";
 import { portsOf, vmPortsOf } from "./ports.ts";
@@ -12,8 +12,8 @@ const LINK_LOCAL = "fe80::/64";
 interface Opening {
   device: string;
   source: string;
-  protocol: "tcp" | "udp";
-  /** One port, or the first and the last. */
+  protocol: "tcp" | "udp" | "esp";
+  /** One port, or the first and the last. ESP has none. */
   ports: number[];
 }
 
@@ -37,6 +37,7 @@ function openingsOf(facts: HostFacts, config: ClusterConfig): Opening[] {
   const { heartbeats, routes } = portsOf(config);
   const ranges = config.machines === undefined ? [] : vmPortsOf(facts);
   const tcp = [[routes], ...ranges.map(({ first, last }) => [first, last])];
+  const isReplicating = ranges.some(({ first }) => first === REPLICATION_PORTS.first);
   return facts.interfaces.flatMap(({ name: device, addresses }) =>
     config.rings.flatMap(({ mcastport }, ring): Opening[] => {
       const nodes = config.nodes.flatMap((node) => node.addresses[ring] ?? []);
@@ -48,6 +49,7 @@ function openingsOf(facts: HostFacts, config: ClusterConfig): Opening[] {
         ...sources.flatMap((source): Opening[] => [
           { device, source, protocol: "udp", ports: [mcastport] },
           ...tcp.map((ports): Opening => ({ device, source, protocol: "tcp", ports })),
+          ...(isReplicating && ring === 0 ? [{ device, source, protocol: "esp" as const, ports: [] }] : []),
         ]),
         { device, source: LINK_LOCAL, protocol: "udp", ports: [heartbeats] },
       ];
@@ -56,14 +58,17 @@ function openingsOf(facts: HostFacts, config: ClusterConfig): Opening[] {
 }
 
 function ufwCommand({ source, protocol, ports }: Opening): string {
-  const command = `ufw allow from ${source} to any port ${ports.join(":")} proto ${protocol} comment Quorate`;
+  const port = protocol === "esp" ? "" : ` port ${ports.join(":")}`;
+  const command = `ufw allow from ${source} to any${port} proto ${protocol} comment Quorate`;
   return source === LINK_LOCAL ? `if grep -q ^IPV6=yes /etc/default/ufw; then ${command}; fi` : command;
 }
 
 function firewalldCommands([device, openings]: [string, Opening[]]): string {
   const rules = openings.map(({ source, protocol, ports }) => {
     const from = `family=${source.includes(":") ? "ipv6" : "ipv4"} source address=${source}`;
-    return `--add-rich-rule='rule ${from} port port=${ports.join("-")} protocol=${protocol} accept'`;
+    const what =
+      protocol === "esp" ? "protocol value=esp" : `port port=${ports.join("-")} protocol=${protocol}`;
+    return `--add-rich-rule='rule ${from} ${what} accept'`;
   });
   return `zone=$(firewall-cmd --get-zone-of-interface=${quotedForShell(device)}) || zone=$(firewall-cmd --get-default-zone)
 for lasting in "" --permanent; do firewall-cmd $lasting --zone="$zone" ${rules.join(" ")}; done`;

@@ -19,6 +19,7 @@ const NEW_CODES: ReadonlySet<string> = new Set([
   "guest_failed",
   "storage_low",
   "BRIDGE_FILTERED",
+  "DISK_ENCRYPTION_FAILED",
 ]);
 
 export function withUpgradeWarnings(

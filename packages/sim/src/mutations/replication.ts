@@ -2,11 +2,13 @@ import { edit, guards, seedsOf } from "./mutation.ts";
 
 const CORE = "packages/core-vm/src/replication";
 const CURRENT = `${CORE}/current.ts`;
+const ENCRYPTION = `${CORE}/encryption.ts`;
 const PLAN = `${CORE}/plan.ts`;
 const RECORDS = `${CORE}/records.ts`;
 const STEP = `${CORE}/step.ts`;
 const USE = `${CORE}/use.ts`;
 const USE_COPY = `${CORE}/commands/use-copy.ts`;
+const ENCRYPTION_CASES = [seedsOf("encryption-cases", 6)];
 const COMMANDS = [seedsOf("replicated-disks-commands", 140)];
 
 /** The cases feed the core by hand, one for each seed. */
@@ -20,6 +22,31 @@ const ANY_INSPECTION = edit(STEP, "facts !== undefined && stamp !== before?.[rep
 
 /** The guards of the core that manages replicated disks (ADR 57). */
 export const REPLICATION_GUARDS = guards({
+  "encrypted-after-reboot": {
+    rule: "A copy that has changed over never connects in clear again (ADR 110).",
+    edits: edit(ENCRYPTION, "facts.isMarked || ", ""),
+    attempts: ENCRYPTION_CASES,
+  },
+  "new-copy-is-encrypted": {
+    rule: "A new copy connects only encrypted (ADR 110).",
+    edits: edit(ENCRYPTION, " && !facts.isNew", ""),
+    attempts: ENCRYPTION_CASES,
+  },
+  "encryption-awaits-probe": {
+    rule: "A copy that has connected in clear changes over only after a probe (ADR 110).",
+    edits: edit(ENCRYPTION, "!facts.hasProbePassed", "false"),
+    attempts: ENCRYPTION_CASES,
+  },
+  "encryption-awaits-peer": {
+    rule: "A connected copy refuses packets in clear only once its peer sends none (ADR 110).",
+    edits: edit(ENCRYPTION, 'awaitsPeer ? "sending"', 'false ? "sending"'),
+    attempts: ENCRYPTION_CASES,
+  },
+  "clear-awaits-peer": {
+    rule: "A connected copy sends in clear only once its peer accepts that (ADR 110).",
+    edits: edit(ENCRYPTION, " && mayPeerRequire ?", " && false ?"),
+    attempts: ENCRYPTION_CASES,
+  },
   "copy-is-listed": {
     rule: "A copy is current only if the record lists it.",
     edits: [

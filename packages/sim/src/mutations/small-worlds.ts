@@ -16,6 +16,7 @@ const CASE_FILES: Record<string, string> = {
   "unmanaged-cases": "packages/core-vm/test/support/unmanaged-cases.ts",
   "tool-start-cases": "packages/core-vm/test/support/tool-start-cases.ts",
   "attached-nic-cases": "packages/host/test/definition/attached-nic-cases.ts",
+  "encryption-cases": "packages/core-vm/test/replication/support/encryption-cases.ts",
   "extension-cases": "packages/core-failover/test/extension-cases.ts",
 };
 const RECORDS_STEPS = 400;

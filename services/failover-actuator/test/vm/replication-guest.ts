@@ -8,9 +8,10 @@ import { accessTo, type DiskUse } from "@quorate/core-vm";
 import { createRealDrbd } from "@quorate/host";
 import { monotonicUs } from "@quorate/runtime";
 import { LocalCopies } from "../../src/vm/replication/local-copies.ts";
+import { type EncryptionView, serveEncryption } from "./encryption-guest.ts";
 import { serveVerification } from "./verification-guest.ts";
 
-interface View {
+interface View extends EncryptionView {
   readonly record: Replication;
   readonly use: DiskUse;
   readonly peer: CopyReport[];
@@ -50,9 +51,20 @@ const copies: LocalCopies = new LocalCopies({
   addressOf: (wanted) => (wanted === node ? ownAddress : peerAddress),
   useOf: () => view?.use ?? null,
   peers: () => [[peerNode, view?.peer]],
+  beforeConnect: (record) => encryption.beforeConnect(record),
   onReason: ({ message }) => send({ log: message }),
 });
 
+const { encryption, follow } = serveEncryption({
+  node,
+  peerNode,
+  ownAddress,
+  peerAddress,
+  drbd,
+  copies,
+  replications,
+  send,
+});
 serveVerification({ drbd, copies, peerAddress, peer: () => view?.peer[0] });
 
 let sent = "";
@@ -75,6 +87,7 @@ async function grow({ record: { id, disks }, grow: step }: View): Promise<void> 
 for await (const line of createInterface({ input: process.stdin })) {
   view = JSON.parse(line) as View;
   replications.set(view.record.id, view.record);
+  follow(view);
   copies.followRecords();
   if (view.commit !== undefined) answer?.(view.commit);
   if (view.grow !== undefined)
@@ -84,5 +97,6 @@ for await (const line of createInterface({ input: process.stdin })) {
     );
 }
 // The end of the input stands for the host's shutdown.
+encryption.close();
 copies.close();
 await copies.prepareShutdown(async () => true);

@@ -1,8 +1,10 @@
-/** What `quorate upgrade` ends before it installs a version that has no lease grace for VMs (ADR 94). */
+/** What `quorate upgrade` ends before it installs a version without the lease grace (ADR 94) or encrypted replication (ADR 110). */
 import { QuorateError, type VmFeature } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import {
+  ALLOW_ENCRYPTION_SCRIPT,
   ANNOUNCE_DOWNGRADE_SCRIPT,
+  CLEAR_REPLICATION_SCRIPT,
   END_DOWNGRADE_SCRIPT,
   type HostSet,
   type Member,
@@ -42,6 +44,36 @@ export async function endLeaseGrace(
 /** A failure does not matter, because the request expires. */
 export async function allowLeaseGrace(members: readonly Member[], set: HostSet): Promise<void> {
   await Promise.all(members.map(({ host }) => set.shell(host).run(END_DOWNGRADE_SCRIPT)));
+}
+
+/**
+ * Returns once no host encrypts its replicated disks, which stay connected. Those that still can begin again when the
+ * result is disposed of. Throws QuorateError.
+ */
+export async function endEncryption(
+  members: readonly Pick<Member, "host">[],
+  set: Pick<HostSet, "shell">,
+  progress: (text: string) => void,
+  wait = END_WAIT,
+): Promise<AsyncDisposable> {
+  const failing = async (script: string) => {
+    const results = await Promise.all(members.map(({ host }) => set.shell(host).run(script)));
+    return members.filter((_, index) => results[index]?.code !== 0).map(({ host }) => host);
+  };
+  // A failure does not matter, because the request expires.
+  const allow = async () => void (await failing(ALLOW_ENCRYPTION_SCRIPT));
+  let left = await failing(CLEAR_REPLICATION_SCRIPT);
+  if (left.length > 0) {
+    progress("That version replicates disks in clear: going back to that first…");
+    await poll(async () => (left = await failing(CLEAR_REPLICATION_SCRIPT)).length === 0, wait);
+  }
+  if (left.length === 0) return { [Symbol.asyncDispose]: allow };
+  await allow();
+  throw new QuorateError(
+    "REQUEST_TIMEOUT",
+    `Replicated disks are still encrypted on ${left.join(", ")}, which that version could not keep up. No package was installed.`,
+    "See whether Quorate runs there and on the hosts of the other copies: quorate status. Then run the same command again.",
+  );
 }
 
 function isInUse(hosts: readonly Member["facts"][]): boolean {

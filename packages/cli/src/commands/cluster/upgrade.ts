@@ -39,7 +39,7 @@ import {
 import type { Output, CommandResult } from "../../output.ts";
 import { withSession, type SessionOptions } from "../../ssh-session.ts";
 import { formatTable } from "../../table.ts";
-import { allowLeaseGrace, endLeaseGrace, LEASE_GRACE } from "./downgrade.ts";
+import { allowLeaseGrace, endEncryption, endLeaseGrace, LEASE_GRACE } from "./downgrade.ts";
 
 export interface UpgradeOptions extends SessionOptions {
   /** Whether to go back to the previous version. */
@@ -115,6 +115,8 @@ export async function upgrade(
         : [...packages.values()].every(({ knowsHostKeys }) => knowsHostKeys);
     if (!knowsKeys && outdated.length > 0)
       await giveUpOwnKeys({ members, without }, found.hosts, set, progress);
+    const endsEncryption = outdated.length > 0 && !features.includes("safe-defaults");
+    await using _ = endsEncryption ? await endEncryption(members, set, progress) : null;
     const endsGrace = outdated.length > 0 && !features.includes(LEASE_GRACE);
     if (endsGrace) await endLeaseGrace(members, set, progress);
     const before = healthBaseline(members);

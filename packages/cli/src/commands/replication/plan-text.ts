@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import type { ReplicationPlan } from "@quorate/contracts";
+import { ENCRYPTION_PROBE_PORT, type ReplicationPlan } from "@quorate/contracts";
 import { BEGINS_LATER, duration, sizeText } from "@quorate/queries";
 
 export function leastCopyMs(plan: ReplicationPlan): number {
@@ -27,7 +27,7 @@ export function planLines(vm: string, plan: ReplicationPlan, mayRestart: boolean
     ),
     `The copy needs ${sizeText(bytesOf(plan))} on node ${to}.`,
     `Copying is limited to ${resyncMibPerS} MiB/s for each host, so it takes at least ${duration(leastCopyMs(plan))}.`,
-    `The two hosts must reach each other on TCP port ${port}. That traffic is not encrypted.`,
+    `The two hosts must reach each other on TCP port ${port}. Encryption also needs TCP port ${ENCRYPTION_PROBE_PORT} and ESP (IP protocol 50).`,
     ...(action === "move"
       ? [
           `The old copy is given up first. Until the new one is complete, ${vm} has only one current copy and cannot fail over.`,

@@ -4,7 +4,11 @@
  */
 import { z } from "zod";
 import { NodeIdSchema } from "../../cluster-config.ts";
-import { ReplicationPlanSchema } from "../../vm/replication.ts";
+import {
+  EncryptionAnswerSchema,
+  EncryptionRequestSchema,
+  ReplicationPlanSchema,
+} from "../../vm/replication.ts";
 import { VmIdSchema } from "../../vm/record.ts";
 import { answer, OptionalIssuerSchema, verb } from "./verb.ts";
 
@@ -138,6 +142,11 @@ const HOST_REQUESTS = {
       /** The size that each copy needs, including the metadata of qcow2. */
       neededBytes: z.int(),
     }),
+  })),
+  /** The hosts of two copies tell each other how far those are encrypted, and agree on the sender's key. */
+  "replication-encryption": verb(() => ({
+    request: EncryptionRequestSchema,
+    answer: answer(EncryptionAnswerSchema.shape),
   })),
   /** Enlarges one disk of this host's copy to `sizeBytes`. */
   "replication-extend": verb(() => ({

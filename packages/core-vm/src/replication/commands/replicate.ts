@@ -5,6 +5,7 @@ import {
   type NodeId,
   QuorateError,
   type Replication,
+  ENCRYPTION_PROBE_PORT,
   REPLICATION_PORTS,
   type ReplicationPlan,
 } from "@quorate/contracts";
@@ -35,7 +36,9 @@ export function firstRecord(
 /** A port that was used before comes last, because a host that is away may still have that resource. */
 export function freePort(all: readonly Pick<Replication, "port" | "end">[]): number {
   const { first, last } = REPLICATION_PORTS;
-  const ports = Array.from({ length: last - first + 1 }, (_, index) => first + index);
+  const ports = Array.from({ length: last - first + 1 }, (_, index) => first + index).filter(
+    (port) => port !== ENCRYPTION_PROBE_PORT,
+  );
   const without = (taken: typeof all) => {
     const used = new Set(taken.map(({ port }) => port));
     return ports.find((port) => !used.has(port));

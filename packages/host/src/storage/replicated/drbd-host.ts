@@ -69,9 +69,13 @@ export class DrbdHost {
     this.#onChange = onChange;
   }
 
+  get hasHadCopies(): boolean {
+    return existsSync(this.#states);
+  }
+
   /** It starts no process on a host that has never had a copy. */
   async inspect() {
-    if (!existsSync(this.#states)) return [];
+    if (!this.hasHadCopies) return [];
     await this.#ownResources();
     const ids = (await readdir(this.#states)).filter((name) => /^[\da-f]{8}$/.test(name));
     const isLoaded = ids.length > 0 && existsSync("/sys/module/drbd");
@@ -114,6 +118,15 @@ export class DrbdHost {
   /** Changes the secret of a copy that is connected or connecting, without a disconnect. */
   loadSecret(record: Replication): Promise<void> {
     return this.#step("load-secret", record.id, [], `${secretOfPair(record)}\n`);
+  }
+
+  encryptionOf(id: string): { isMarked: boolean; hasConnected: boolean } {
+    const has = (name: string) => existsSync(join(this.#states, id, name));
+    return { isMarked: has("encrypted"), hasConnected: has("connected") };
+  }
+
+  markEncrypted(id: string, isMarked: boolean): Promise<void> {
+    return this.#step("mark-encrypted", id, [isMarked ? "yes" : "no"]);
   }
 
   setStamp(id: string, isPeerCurrent: boolean): Promise<void> {

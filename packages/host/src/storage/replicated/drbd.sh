@@ -655,6 +655,12 @@ case $step in
     [ "$1" = yes ] || rm -f "$run/two-primaries"
     ;;
 
+  # Value: yes if the copy must never again connect in clear, or no.
+  mark-encrypted)
+    if [ "$1" = yes ]; then : >"$state/encrypted"; else rm -f "$state/encrypted"; fi
+    sync "$state"
+    ;;
+
   # Reads the secret from the standard input. It counts from the next handshake on.
   load-secret)
     read -r secret

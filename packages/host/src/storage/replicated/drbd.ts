@@ -3,6 +3,8 @@ import { inHostMounts } from "../../tools/host-mounts.ts";
 import { CopyData } from "./copy-data.ts";
 import type { LocalDisk } from "./definitions.ts";
 import { DrbdHost } from "./drbd-host.ts";
+import { EncryptionProbe } from "./encryption-probe.ts";
+import { Ipsec } from "./ipsec.ts";
 import { freeLeakedClusters } from "./leaked-clusters.ts";
 import { RunningDomain } from "./running-domain.ts";
 import { type CopyFile, drbdLacks, freeBytesIn, isDirectory, replicatedSizeOf, roomOf } from "./survey.ts";
@@ -11,6 +13,8 @@ import { type CopyFile, drbdLacks, freeBytesIn, isDirectory, replicatedSizeOf, r
 export interface Drbd {
   readonly resources: Pick<DrbdHost, keyof DrbdHost>;
   readonly data: Pick<CopyData, keyof CopyData>;
+  readonly ipsec: Pick<Ipsec, keyof Ipsec>;
+  readonly probe: Pick<EncryptionProbe, keyof EncryptionProbe>;
   lacks(): Promise<string[]>;
   isDirectory(path: string): Promise<boolean>;
   freeBytesIn(directory: string, copies: readonly CopyFile[]): Promise<number | null>;
@@ -27,6 +31,9 @@ export function createRealDrbd(context: HostContext, stateDirectory: string, onC
   return {
     resources: new DrbdHost(host, stateDirectory, onChange),
     data: new CopyData(host),
+    // A container has its own ip and nft, and the host's network.
+    ipsec: new Ipsec(context),
+    probe: new EncryptionProbe(),
     lacks: () => drbdLacks(host),
     isDirectory: (path) => isDirectory(host, path),
     freeBytesIn: (directory, copies) => freeBytesIn(host, directory, copies),

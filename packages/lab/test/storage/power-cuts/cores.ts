@@ -1,7 +1,7 @@
 /** Runs the real core and driver (replication-guest.ts) on two hosts, and is their quorum. */
 import { join } from "node:path";
 import type { Writable } from "node:stream";
-import type { CopyReport, Replication } from "@quorate/contracts";
+import type { CopyReport, Reason, Replication } from "@quorate/contracts";
 import { command } from "../../../src/command.ts";
 import { waitUntil } from "../../../src/processes.ts";
 import type { UserModeHost } from "../../../src/user-mode/user-mode-host.ts";
@@ -11,6 +11,8 @@ const SERVICE = "services/failover-actuator";
 const TOKEN_MS = 3000;
 /** The timeout only catches hangs. */
 const WAIT_MS = 300_000;
+/** This kernel's nftables cannot filter IP. So this `nft` loads nothing, and IPsec's policies alone keep clear text in. */
+const WITHOUT_NFTABLES = `printf '#!/bin/sh\\n[ $1 = -f ] && cat >/dev/null\\n' >/run/bin/nft; chmod +x /run/bin/nft`;
 
 /** The file of a release is replication-guest.ts, bundled with that commit's packages. */
 export type Version = "checkout" | "5d979295" | "7fccb395";
@@ -25,6 +27,8 @@ export interface Member {
   access: string;
   /** The outcome of the last order to grow. */
   grown?: string;
+  /** What `quorate status` would list about encryption. */
+  problems?: Reason[];
 }
 
 export async function bundleCore(): Promise<void> {
@@ -40,6 +44,8 @@ export class Cores {
   readonly members: readonly Member[];
   record: Replication;
   resyncMibPerS = 50;
+  /** `hostKey` stands for the keys in the node list. With `removed`, that host has left it. */
+  encryption: { isOn: boolean; hostKey?: string; removed?: number } = { isOn: false };
   readonly #sent = new WeakMap<Writable, string>();
   readonly #log: string[] = [];
   #crash: string | undefined;
@@ -64,13 +70,14 @@ export class Cores {
         ? ["", `/root/quorate/${SERVICE}/dist/replication-guest.mjs`]
         : [`gzip -dc ${released} >/tmp/core.mjs;`, "/tmp/core.mjs"];
     const values = [host.id, peer.id, TOKEN_MS, host.address, peer.address].join(" ");
-    const script = `exec 2>&1; ${unpack} sh -c 'echo $$ >/run/core.pid; exec ${host.node} ${program} ${values}'; echo "ended $?"`;
+    const script = `exec 2>&1; ${WITHOUT_NFTABLES}; ${unpack} sh -c 'echo $$ >/run/core.pid; exec ${host.node} ${program} ${values}'; echo "ended $?"`;
     const input: Writable = host.follow(script, (line) => {
       if (member.input !== input) return;
       this.note(`${host.name}: ${line}`);
       if (line.startsWith("ended")) this.#crash = `the core of ${host.name} ${line}`;
       if (!line.startsWith("{")) return;
-      const { commit, ...status } = JSON.parse(line) as { commit?: Replication };
+      const { commit, toPeer, ...status } = JSON.parse(line) as { commit?: Replication; toPeer?: object };
+      if (toPeer !== undefined) this.send(this.other(member), { fromPeer: toPeer });
       Object.assign(member, status);
       if (commit !== undefined) {
         const isNext = commit.epoch === this.record.epoch + 1;
@@ -120,7 +127,9 @@ export class Cores {
 
   send(member: Member, more: object): void {
     const { record, resyncMibPerS } = this;
-    const view = { record, resyncMibPerS, use: member.use, peer: this.other(member).reports, ...more };
+    const { reports: peer, version } = this.other(member);
+    const encryption = { ...this.encryption, isPeerOlder: version !== "checkout" };
+    const view = { record, resyncMibPerS, encryption, use: member.use, peer, ...more };
     const line = `${JSON.stringify(view)}\n`;
     if (member.input === null || (this.#sent.get(member.input) === line && Object.keys(more).length === 0))
       return;

@@ -1,5 +1,5 @@
 /** The scripts that install Quorate's package with the host's package manager, and save the previous package there. */
-import { DOWNGRADE_MARKER } from "@quorate/contracts";
+import { CLEAR_REPLICATION_MARKER, DOWNGRADE_MARKER, IPSEC_REQID } from "@quorate/contracts";
 import { common, packages } from "../../scripts/index.embedded.ts";
 import { FAILURE_MARK, lockedScript, PACKAGE_CACHE_DIR, shellScript } from "./shell.ts";
 
@@ -45,6 +45,14 @@ export const ANNOUNCE_DOWNGRADE_SCRIPT = shellScript([
 ]);
 
 export const END_DOWNGRADE_SCRIPT = shellScript([`rm -f /run/quorate/${DOWNGRADE_MARKER}`]);
+
+/** Asks the node to replicate in clear, and succeeds once its kernel does. It can be repeated. */
+export const CLEAR_REPLICATION_SCRIPT = shellScript([
+  `[ ! -d /run/quorate ] || touch /run/quorate/${CLEAR_REPLICATION_MARKER}`,
+  `! ip xfrm policy list 2>/dev/null | grep -q 'reqid ${IPSEC_REQID} '`,
+]);
+
+export const ALLOW_ENCRYPTION_SCRIPT = shellScript([`rm -f /run/quorate/${CLEAR_REPLICATION_MARKER}`]);
 
 /**
  * Waits on the host until the rolling restart has finished or failed, for at most a minute. A version that does not

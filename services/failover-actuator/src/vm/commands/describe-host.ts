@@ -22,7 +22,7 @@ export interface HostDeps {
   readonly firmware: ProblemSource;
   readonly domains: ProblemSource;
   readonly missingDisks: ProblemSource;
-  readonly replicated: { readonly drbdWatch: ProblemSource };
+  readonly replicated: { readonly drbdWatch: ProblemSource; readonly encryption: ProblemSource };
 }
 
 export function describeHost(deps: HostDeps) {
@@ -40,6 +40,7 @@ export function describeHost(deps: HostDeps) {
       ...deps.upkeep.problems,
       ...deps.storage.problems,
       ...deps.replicated.drbdWatch.problems,
+      ...deps.replicated.encryption.problems,
       ...deviceProblems(deps),
     ],
   };

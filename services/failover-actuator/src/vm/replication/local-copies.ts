@@ -37,6 +37,8 @@ export interface LocalCopiesOptions {
   useOf(replication: string, vmNumber: number): DiskUse | null;
   /** The copies of each other host. A host that is out of the view has none. */
   peers(): Iterable<readonly [NodeId, readonly CopyReport[] | undefined]>;
+  /** It throws if the copy could send in clear, and must not. */
+  beforeConnect(record: Replication): Promise<void>;
   onCreated?(replication: string, copy: string): Promise<void>;
   onReason(reason: ReceivedReason, replication: string | undefined): void;
 }
@@ -221,6 +223,7 @@ export class LocalCopies {
         await resources.attach(this.#withSecret(step.record), step.copy, this.#linkOf(step.record));
         return DONE;
       case "connect": {
+        await this.#options.beforeConnect(step.record);
         const record = this.#withSecret(step.record);
         await resources.connect(record, step.discards, this.#linkOf(record));
         this.#secrets.connected(record);

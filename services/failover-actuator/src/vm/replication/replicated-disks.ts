@@ -2,6 +2,7 @@ import {
   type ClusterConfig,
   type CopyReport,
   type CopyVerification,
+  hostsWithout,
   type NodeId,
   QuorateError,
   quotedForShell,
@@ -36,6 +37,7 @@ import { VerificationJobs } from "../verification/jobs.ts";
 import type { StoredResults } from "../verification/stored-results.ts";
 import { DiskSwitches } from "./disk-switches.ts";
 import { DrbdWatch } from "./drbd-watch.ts";
+import { Encryption, type EncryptionOptions } from "./encryption.ts";
 import { LocalCopies } from "./local-copies.ts";
 
 export interface ReplicatedDisksOptions {
@@ -47,6 +49,9 @@ export interface ReplicatedDisksOptions {
   readonly results: StoredResults;
   drbd(onChange: () => void): Drbd;
   config(): ClusterConfig;
+  readonly askPeer: EncryptionOptions["ask"];
+  /** `quorate upgrade` is about to install a version that cannot encrypt. */
+  isClearAsked(): boolean;
   /** The URI of libvirt. */
   readonly hypervisor: string;
   logReason(reason: ReceivedReason): void;
@@ -61,6 +66,7 @@ export class ReplicatedDisks {
   readonly drbd: Drbd;
   readonly drbdWatch = new DrbdWatch(() => this.drbd.lacks());
   readonly copies: LocalCopies;
+  readonly encryption: Encryption;
   readonly results: StoredResults;
   readonly jobs: VerificationJobs;
   readonly #options: ReplicatedDisksOptions;
@@ -96,7 +102,22 @@ export class ReplicatedDisks {
         useOfCopy({ host: vmLoop.host, copies: this.copies.state }, { id, vmNumber }, sources, monotonicUs()),
       peers: () => peerCopies(vmLoop.cluster, node),
       resyncMibPerS: () => this.settings.resyncMibPerS,
+      beforeConnect: (record) => this.encryption.beforeConnect(record),
       onCreated: (replication, copy) => this.results.created({ replication, copy }),
+      onReason: (reason, replication) => this.#logReason(reason, replication),
+    });
+    this.encryption = new Encryption({
+      node,
+      drbd: this.drbd,
+      nodes: () => config().nodes,
+      records: () => records.replications.values(),
+      copies: () => this.copies.state,
+      isOn: () => config().machines?.replicationEncryption !== "off" && !options.isClearAsked(),
+      isOlder: (peer) => {
+        const { reports } = vmLoop.cluster;
+        return reports[peer] !== undefined && hostsWithout("safe-defaults", [peer], reports).length > 0;
+      },
+      ask: options.askPeer,
       onReason: (reason, replication) => this.#logReason(reason, replication),
     });
     this.#switches = new DiskSwitches({

@@ -16,7 +16,7 @@ export type ReplicationDeps = GrowDeps &
   UnreplicateDeps &
   UseCopyDeps & {
     readonly vmLoop: Pick<VmsLoop, "host" | "master" | "toMaster">;
-    readonly replicated: Pick<ReplicatedDisks, "active" | "domain" | "drbd" | "hasStarted">;
+    readonly replicated: Pick<ReplicatedDisks, "active" | "domain" | "drbd" | "encryption" | "hasStarted">;
   };
 
 export function serveReplication(bus: Bus, deps: ReplicationDeps): BusSubscription[] {
@@ -42,6 +42,7 @@ export function serveReplication(bus: Bus, deps: ReplicationDeps): BusSubscripti
     bus.serve(service, "replication-switch-obstacle", async ({ vm, uuid, disks }) => ({
       obstacle: replicated.hasStarted(vm) ? await switchObstacle(replicated.domain(uuid), disks) : null,
     })),
+    bus.serve(service, "replication-encryption", (request) => replicated.encryption.answer(request)),
     bus.serve(service, "replication-room", ({ path }) => drbd.roomOf(path, ownFiles())),
     bus.serve(service, "replication-growth", async ({ uuid, target, path, guestBytes }) => {
       const { format, sizeBytes: seenBytes } = await replicated.domain(uuid).disk(target);

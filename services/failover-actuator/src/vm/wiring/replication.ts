@@ -1,10 +1,13 @@
 import type { VmsLoop, VmsSettings } from "@quorate/core-vm";
+import { isClearReplicationAsked } from "../compat/clear-replication.ts";
 import { ReplicatedDisks } from "../replication/replicated-disks.ts";
 import { ReplicationUpkeep } from "../replication/upkeep.ts";
 import { StoredResults } from "../verification/stored-results.ts";
 import type { Basics, VmSubsystemOptions } from "./basics.ts";
 import type { HostParts } from "./host.ts";
 import type { RecordParts } from "./records.ts";
+
+const ENCRYPTION_TIMEOUT_MS = 15_000;
 
 /** This host's copies of replicated disks, and their rebuilding and verification. */
 export interface ReplicationParts {
@@ -30,6 +33,9 @@ export function createReplicationParts(
     config,
     logReason,
     logFailure,
+    askPeer: (peer, request) =>
+      bus.request("failover-actuator", "replication-encryption", peer, request, ENCRYPTION_TIMEOUT_MS),
+    isClearAsked: () => isClearReplicationAsked(context.runDir),
     hypervisor: settings.machines.hypervisor,
     results: new StoredResults(context.stateDir, verifyingSince),
     drbd: (onChange) => drivers.drbd(context.stateDir, onChange),
@@ -50,11 +56,13 @@ export function createReplicationParts(
 
 export function startReplication({ replicated, replicationUpkeep }: ReplicationParts): void {
   replicated.copies.input({ kind: "tick" });
+  replicated.encryption.start();
   replicationUpkeep.start();
 }
 
 export function stopReplication({ replicated, replicationUpkeep }: ReplicationParts): void {
   replicationUpkeep.close();
+  replicated.encryption.close();
   replicated.jobs.close();
   replicated.copies.close();
 }

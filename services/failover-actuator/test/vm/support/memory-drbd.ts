@@ -7,6 +7,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type DiskCopy, QuorateError, type Replication, type Span } from "@quorate/contracts";
 import type { Drbd } from "@quorate/host";
+import { MemoryIpsec } from "./memory-ipsec.ts";
 
 export const DISK_BYTES = 2 * 1024 ** 2;
 
@@ -22,6 +23,7 @@ export class MemoryDrbd {
   readonly saved = new Map<string, Buffer>();
   /** The devices whose leaked clusters were freed. */
   readonly freed: string[] = [];
+  readonly ipsec = new MemoryIpsec();
   isUnreadable = false;
   isFull = false;
   secret = "";
@@ -37,6 +39,7 @@ export class MemoryDrbd {
     wantsPeer: false,
     stamp: null as string | null,
   };
+  #isEncrypted = false;
   #staleState: object | undefined;
   #onChange = () => {};
 
@@ -91,8 +94,15 @@ export class MemoryDrbd {
       extend: async () => {
         if (this.isFull) throw new QuorateError("TOOL_FAILED", "No space left on device.", "Free some.");
       },
+      hasHadCopies: true,
+      encryptionOf: () => ({ isMarked: this.#isEncrypted, hasConnected: this.secret !== "" }),
+      markEncrypted: async (_id: string, isMarked: boolean) => {
+        this.#isEncrypted = isMarked;
+      },
       close() {},
     };
+    const probe = { listen: async () => {}, passes: async () => true, close() {} };
+    const ipsec = this.ipsec.driver;
     const survey = {
       lacks: async () => [],
       isDirectory: async () => true,
@@ -102,7 +112,15 @@ export class MemoryDrbd {
     };
     const freeLeakedClusters = async (device: string) => this.freed.push(device) > 0;
     const domain = () => ({ disk: async () => ({ format: "qcow2", sizeBytes: DISK_BYTES }) });
-    return { ...survey, data, resources, freeLeakedClusters, domain } as unknown as Drbd;
+    return {
+      ...survey,
+      data,
+      resources,
+      ipsec,
+      probe,
+      freeLeakedClusters,
+      domain,
+    } as unknown as Drbd;
   }
 
   /** Inspections show the present state, whatever happens, until the returned function is called. */
