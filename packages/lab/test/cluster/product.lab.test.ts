@@ -234,6 +234,31 @@ describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () =>
     expect(shown[0]?.stdout).toContain(`\tconfig_version: ${version}\n`);
   });
 
+  it("undoes nothing that was stored since an applied file was copied", async () => {
+    const { master, slaves, version } = await product.converged();
+    const [next = 0, other = 0] = slaves;
+    await product.shell(other, `quorate config show > /tmp/old.conf; quorate master move ${next}`);
+    await product.shell(other, `quorate node drain ${other} --for 1h && quorate disarm --for 1h`);
+    const nodesOf = async () =>
+      JSON.parse(await product.shell(other, "quorate config show --json")).config.nodes;
+    const stored = await nodesOf();
+    const apply = () => product.quorate(other, "config", "apply", "/tmp/old.conf");
+    expect(await apply()).toMatchObject({ code: 0, stdout: expect.stringContaining("quorate arm") });
+    expect(await nodesOf()).toEqual(stored);
+    expect(await product.shell(other, "quorate config show")).toContain("disarmed_until");
+
+    await product.shell(next, `quorate node prio ${other} 7`);
+    expect(await apply()).toMatchObject({
+      code: 107,
+      stderr: expect.stringContaining(`node prio ${other} 7`),
+    });
+    expect(await product.shell(other, `quorate config restore ${version} --force`)).toContain("prio: 7 ->");
+    await product.shell(other, `quorate arm && quorate node undrain ${other}`);
+    expect((await product.converged()).master).toBe(next);
+    await product.shell(other, `quorate master move ${master}`);
+    await product.until(other, ({ leader }) => leader === master);
+  });
+
   it("rejects a broken file with exit code 78 and its position, and keeps the old configuration", async () => {
     const { version } = await product.converged();
     await product.shell(2, "quorate config show | sed 's/prio: 98/prio: high/' > /tmp/broken.conf");
