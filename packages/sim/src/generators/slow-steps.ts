@@ -105,7 +105,8 @@ const ignoredShutdown = storageCase(
   "A guest that is moved by a restart ignores the requests for a while, and no shutdown_grace is set; it is asked until it shuts down.",
   (round) => {
     const { host, other } = gather(round);
-    const tokens = round.between(4, 10);
+    // The host is back from its fault by then.
+    const tokens = round.between(9, 12);
     round.at(AT - 1, { kind: "shutdown-ignored", node: host, forUs: round.us(1 + tokens) });
     round.at(AT - 0.5, { kind: "vm-move", vm: "vm3", to: other });
     const at = AT + round.between(0, 3);
