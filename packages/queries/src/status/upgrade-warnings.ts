@@ -17,6 +17,7 @@ const NEW_CODES: ReadonlySet<string> = new Set([
   "leftover_definition",
   "machine_keeps_ending",
   "guest_failed",
+  "guest_not_stopped",
   "storage_low",
   "BRIDGE_FILTERED",
   "DISK_ENCRYPTION_FAILED",
