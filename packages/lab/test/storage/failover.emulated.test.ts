@@ -19,6 +19,11 @@ describe.runIf(process.arch === "x64")("with Debian's own kernel", () => {
     expect(code, output).toBe(0);
   });
 
+  it("a fenced VM on NFS writes nothing after a flush of nftables", async () => {
+    const { code, output } = await runNfsScenario(single.host, "flushed", "4.2");
+    expect(code, output).toBe(0);
+  });
+
   it("no delayed write lands on a SAN after its host is fenced, although one does after a bare preempt", async () => {
     await setUpScenarios(single.host, "san");
     expect(await runSanScenario(single.host, "lateWrite")).toEqual({

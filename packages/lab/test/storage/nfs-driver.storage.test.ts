@@ -22,6 +22,7 @@ describe.each(["3", "4.2"])("a VM on NFS %s", (version) => {
   it.each([
     ["starts elsewhere despite its locks, and no old write lands after a heal or a new mount", "failover"],
     ["does overwrite the new owner's data if its client is not released", "unfenced"],
+    ["writes nothing after a flush of nftables, until it is this host's again", "flushed"],
     ["loses nothing behind a closed gate, or when the server or the firewall restarts", "outages"],
     ["runs on an export with root_squash, with a backing image, an ISO image and a snapshot", "squashed"],
     ["writes snapshots and merges them through its own mount only", "snapshots"],
