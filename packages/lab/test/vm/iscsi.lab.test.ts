@@ -4,7 +4,7 @@ import { DEFINITION_DIRECTORY, domainXml, guestOf, STORAGE_ADDRESS } from "../..
 import { ISCSI_GROUP_ADDRESS, startIscsi, withIscsiDisk } from "../../src/guest/iscsi.ts";
 import { VmWatchers } from "../../src/guest/watchers.ts";
 import { DEFAULT_TOPOLOGY, type GuestAnswer } from "../../src/index.ts";
-import { isHypervisor, waitUntil } from "../../src/processes.ts";
+import { isOutsideNode, waitUntil } from "../../src/processes.ts";
 import { ProductLab } from "../product-lab.ts";
 import { LOW_PROBE_RATE } from "../support/probe-rate.ts";
 
@@ -48,13 +48,17 @@ describe.runIf(process.arch === "x64")(
       expect(await product.shell(to, "bash -c 'head -c 3 </dev/tcp/127.0.0.1/7000' | wc -c")).toBe("3\n");
     });
 
-    it("never writes from a frozen host, even after it thaws", async () => {
+    it("never writes from a frozen host, even after its ruleset is flushed and it thaws", async () => {
       const [host, before] = [await owner(), await answer()];
-      await product.lab.freeze(host, isHypervisor);
+      await product.lab.freeze(host, isOutsideNode);
       // The last lease was granted before the last process froze. QEMU keeps running and tries to write.
       const traffic = watchers.storage.observe(Date.now() + TOKEN_MS);
       const after = await watchers.guests.waitFor(({ run }) => run !== before.run, LIMIT_MS);
       expect(after?.number, product.logTails()).toBeGreaterThan(before.number);
+      await product.shell(host, "nft flush ruleset");
+      const user = "$(awk '/^Uid/ { print $2 }' /proc/$(cat /run/libvirt/qemu/vm1.pid)/status)";
+      const connect = `setpriv --reuid ${user} timeout 1 bash --norc -c '</dev/tcp/${STORAGE_ADDRESS}/3260'`;
+      expect(await product.shell(host, `${connect} || echo $?`), "the attempt times out").toBe("124\n");
       await product.lab.thaw(host);
       const isGone = async () => (await product.shell(host, "virsh list --all --name")).trim() === "";
       expect(await waitUntil(isGone, LIMIT_MS, 100), product.logTails()).toBe(true);
@@ -89,7 +93,7 @@ describe.runIf(process.arch === "x64")(
       expect(command).toContain(STORAGE_ADDRESS);
       await typed(other, command);
       expect(await waitUntil(async () => (await hint()) === undefined, LIMIT_MS, 500)).toBe(true);
-      await product.converged();
+      await product.converged(["VM_GATE_MISSING"]);
       expect((await answer()).run).toBe(before.run);
       watchers.check();
     });

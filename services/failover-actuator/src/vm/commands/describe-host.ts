@@ -15,6 +15,7 @@ export interface HostDeps {
   readonly watchdog: Pick<ConfiguredWatchdog, "timeoutMs" | "problem">;
   readonly devices: Pick<PowerDevices, "configured" | "problemOf">;
   readonly upkeep: ProblemSource;
+  readonly monitorLink: ProblemSource;
   readonly guard: Pick<GuardWatch, "gaps">;
   readonly portals: Pick<PortalWatch, "problems">;
   readonly storages: ProblemSource;
@@ -38,6 +39,7 @@ export function describeHost(deps: HostDeps) {
       ...deps.missingDisks.problems,
       ...deps.portals.problems(),
       ...deps.upkeep.problems,
+      ...deps.monitorLink.problems,
       ...deps.storage.problems,
       ...deps.replicated.drbdWatch.problems,
       ...deps.replicated.encryption.problems,
