@@ -7,6 +7,7 @@ import { hostDir } from "../../src/host.ts";
 import { DEFAULT_TOPOLOGY, VIP } from "../../src/index.ts";
 import type { LabPlan } from "../../src/plan.ts";
 import { ProductLab } from "../product-lab.ts";
+import { FILL_DISK, FREE_DISK, onSmallDisks } from "../support/small-disks.ts";
 
 const TEST_LIMIT_MS = 240_000;
 
@@ -167,22 +168,7 @@ describe("corrupt state files", { timeout: TEST_LIMIT_MS }, () => {
   });
 });
 
-const DISK_SIZE = "24m";
-
-/** Puts every host's state directory on its own small file system. */
-function onSmallDisks(plan: LabPlan): LabPlan {
-  const mount = ["mount", "-t", "tmpfs", "-o", `size=${DISK_SIZE},mode=0700`, "tmpfs", "/var/lib/quorate"];
-  const hosts = plan.hosts.map((host) => ({
-    ...host,
-    program: { ...host.program, prepare: [mount, ...host.program.prepare] },
-  }));
-  return { ...plan, hosts };
-}
-
 describe("a full disk", { timeout: TEST_LIMIT_MS }, () => {
-  const fill = "dd if=/dev/zero of=/var/lib/quorate/filler bs=4k 2>/dev/null || true";
-  const free = "rm /var/lib/quorate/filler";
-
   beforeAll(async () => {
     product = await ProductLab.up("full", DEFAULT_TOPOLOGY, onSmallDisks);
     return () => product.down();
@@ -192,7 +178,7 @@ describe("a full disk", { timeout: TEST_LIMIT_MS }, () => {
     const before = await product.converged();
     const [slave = 0] = before.slaves;
     const observed = (await product.observer()).observe();
-    await product.shell(slave, fill);
+    await product.shell(slave, FILL_DISK);
     await product.until(slave, ({ degraded }) => degraded.some(({ code }) => code === "DISK_FULL"));
     // A change that the full node cannot store is committed by the others.
     const changed = await product.quorate(before.master, "node", "prio", String(slave), "97");
@@ -205,7 +191,7 @@ describe("a full disk", { timeout: TEST_LIMIT_MS }, () => {
     const running = await pids();
     await product.until(slave, ({ degraded }) => degraded.some(({ code }) => code === "DISK_FULL"));
     expect(await pids()).toBe(running);
-    await product.shell(slave, free);
+    await product.shell(slave, FREE_DISK);
     const after = await product.converged();
     expect(after).toMatchObject({ master: before.master, version: behind.configuration.version });
     expect(await pids()).toBe(running);
@@ -220,10 +206,10 @@ describe("a full disk", { timeout: TEST_LIMIT_MS }, () => {
 
   it("on the master: mastership moves to a host with free space, and can return once space is freed", async () => {
     const { master } = await product.converged();
-    await product.shell(master, fill);
+    await product.shell(master, FILL_DISK);
     await product.until(master, ({ degraded }) => degraded.some(({ code }) => code === "DISK_FULL"));
     await product.until(master, ({ role }) => role === "slave");
-    await product.shell(master, free);
+    await product.shell(master, FREE_DISK);
     const after = await product.converged();
     expect(after.master).not.toBe(master);
     const moved = await product.quorate(after.master, "master", "move", String(master));

@@ -6,6 +6,7 @@ import { DEFINITION_DIRECTORY, tinyDomainXml } from "../../src/guest/guests.ts";
 import { guestImageDirectory } from "../../src/host.ts";
 import { LIMIT_MS, ProductLab } from "../product-lab.ts";
 import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
+import { FILL_DISK, FREE_DISK, onSmallDisks } from "../support/small-disks.ts";
 
 const TINY = "Home Server 1";
 const POLL = { timeout: LIMIT_MS, interval: 500 };
@@ -34,7 +35,7 @@ let product: ProductLab;
 // The VM is an x86 PC.
 describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeout: 300_000 }, () => {
   beforeAll(async () => {
-    product = await ProductLab.up("vm-states", { ...SIDE_BY_SIDE, guests: 1 });
+    product = await ProductLab.up("vm-states", { ...SIDE_BY_SIDE, guests: 1 }, onSmallDisks);
     const images = guestImageDirectory(product.lab.record());
     for (const [name, xml] of Object.entries({ tiny: TINY_XML, dimm: DIMM }))
       writeFileSync(join(images, `${name}.xml`), xml);
@@ -149,6 +150,43 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
     await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "running", ends });
     await product.until(8, ({ degraded }) => degraded.some(({ code }) => code === "machine_keeps_ending"));
     expect(await product.shell(4, `quorate why '${TINY}'`)).toContain("panicked");
+  });
+
+  it("start elsewhere after a crash on a host whose state disk is full, which can then be drained", async () => {
+    await product.shell(8, `quorate vm define --node 8 ${DEFINITION_DIRECTORY}/vm1.xml`);
+    await expect.poll(() => lineOf("vm1"), POLL).toMatchObject({ state: "running", node: 8 });
+    await product.shell(8, `${FILL_DISK}; kill -KILL "$(cat /run/libvirt/qemu/vm1.pid)"`);
+    const elsewhere = { state: "running", node: expect.toBeOneOf([2, 4]) };
+    await expect.poll(() => lineOf("vm1"), POLL).toMatchObject(elsewhere);
+    await product.shell(4, "quorate node drain 8 --for 1h");
+    await product.shell(8, FREE_DISK);
+    await product.shell(4, "quorate node undrain 8");
+  });
+
+  it("leave a host the memory that it uses itself, until the refusal's remedy is typed", async () => {
+    // The lab's hosts share this computer's memory, so only a VM that wants all of it is refused for certain.
+    const { hosts } = JSON.parse(await product.shell(8, "quorate vm list --json"));
+    const xml = tinyDomainXml("huge", 3).replace(">16<", `>${hosts[0].memoryMib - 16}<`);
+    writeFileSync(join(guestImageDirectory(product.lab.record()), "huge.xml"), xml);
+    await product.shell(
+      8,
+      `cd ${DEFINITION_DIRECTORY} && truncate -s 1M huge.raw && chmod 666 huge.raw && quorate vm define /var/lib/quorate-guests/huge.xml`,
+    );
+    const refusal = () => product.shell(4, "quorate vm show huge");
+    await expect.poll(refusal, POLL).toMatch(/\d+ MiB needed, \d+ MiB free: .* for the host/);
+    // Other labs change the figure, and with it the remedy.
+    const afterRemedy = async () => {
+      const [command] = /quorate config set memory_percent=\d+/.exec(await refusal()) ?? [];
+      if (command !== undefined) await product.shell(4, command);
+      return lineOf("huge");
+    };
+    await expect.poll(afterRemedy, POLL).toMatchObject({ state: "running" });
+    await product.shell(4, "quorate config set memory_percent=1");
+    const id = async () => (await product.shell(8, "virsh -q domid huge || true")).trim();
+    const before = await id();
+    await product.shell(8, 'kill -KILL "$(cat /run/libvirt/qemu/huge.pid)"');
+    await expect.poll(async () => ["", before].includes(await id()), POLL).toBe(false);
+    await product.shell(4, "quorate config set memory_percent=default");
   });
 
   it("are unknown when an unfenced host dies, and down once it is confirmed off", async () => {
