@@ -100,7 +100,7 @@ describe("the master, when a VM has crashed on such a host", () => {
   it("starts it elsewhere only after that host has accepted the withdrawal of its order, and names the disk", () => {
     const master = crashed();
     master.advance([1, 3], 2_000_000);
-    expect(master.runsAt()).toEqual([]);
+    expect([master.runsAt(), master.blockedFor()]).toEqual([[], "VM_FAILED"]);
     master.advance(ALL);
     expect(master.runsAt()).toEqual([1]);
     expect(master.recorded.find(({ code }) => code === "VM_FAILED")?.message).toEqual(

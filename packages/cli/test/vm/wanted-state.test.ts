@@ -1,5 +1,5 @@
 import { type KnownVms, linesOf } from "@quorate/queries";
-import { known, report, WAITS } from "@quorate/queries/test/vm-fixture";
+import { known, record, report, WAITS } from "@quorate/queries/test/vm-fixture";
 import { expect, it } from "vitest";
 import { lineOf } from "../../src/commands/vm/vms.ts";
 import { type Wanted, waitReasons } from "../../src/commands/vm/wanted-state.ts";
@@ -33,6 +33,12 @@ it("does not call a VM stopped that the master may still start, or that runs on 
   expect(reason("old", "stopped", known({ table }))).not.toBeNull();
   const reports = [...known().reports, report(8, [], ["old"])];
   expect(reason("old", "stopped", known({ reports }))).not.toBeNull();
+});
+
+it("calls a VM stopped whose host cannot store its release", () => {
+  const full = report(2, [record("old", { wanted: "stopped" })]);
+  expect(reason("old", "stopped", known({ reports: [full] }))).not.toBeNull();
+  expect(reason("old", "stopped", known({ reports: [{ ...full, unsavedReleases: ["old"] }] }))).toBeNull();
 });
 
 it("says how to end a guest that does not shut down", () => {

@@ -10,7 +10,15 @@ import { isDesiredRead, waitsForDesired } from "./desired-holds.ts";
 import { awaitedHosts, waitForHost } from "./relocate-after.ts";
 import { block, type RelocatorContext } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
-import { isFenced, isRemoved, isTooOld, needsNoMoreProof, newestRecord, resetAtUs } from "./queries.ts";
+import {
+  isFenced,
+  isRemoved,
+  isTooOld,
+  needsNoMoreProof,
+  newestRecord,
+  reportOf,
+  resetAtUs,
+} from "./queries.ts";
 import { waitsUntil } from "@quorate/core-step";
 
 export function waitFor(context: RelocatorContext, vm: VmId, node: NodeId, member: boolean): void {
@@ -65,6 +73,8 @@ export function waitForReturn(context: RelocatorContext, stored: StoredRecord): 
  */
 export function waitForHolders(context: RelocatorContext, vm: VmId, holders: readonly NodeId[]): void {
   const early = holders.find((node) => !isFenced(context, node));
+  // Such a host only has to accept the withdrawal of its order. Why the VM has ended there is the reason to keep.
+  if (early !== undefined && reportOf(context, early)?.unsavedReleases?.includes(vm) === true) return;
   if (early !== undefined) return waitFor(context, vm, early, context.quorumStatus.members.includes(early));
   const own = newestRecord(context, vm)?.record;
   const unproven = holders.filter((each) => !needsNoMoreProof(context, each, own ?? null));

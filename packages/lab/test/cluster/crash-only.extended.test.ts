@@ -5,7 +5,6 @@ import { gunzipSync } from "node:zlib";
 import { beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { hostDir } from "../../src/host.ts";
 import { DEFAULT_TOPOLOGY, VIP } from "../../src/index.ts";
-import type { LabPlan } from "../../src/plan.ts";
 import { ProductLab } from "../product-lab.ts";
 import { FILL_DISK, FREE_DISK, onSmallDisks } from "../support/small-disks.ts";
 

@@ -22,11 +22,16 @@ export function waitReasons({ own, master }: VmKnowledge, wanted: Wanted): (line
   const restarting = new Set(
     master.table.flatMap(({ vm, isRestarting }) => (isRestarting === true ? vm : [])),
   );
+  // The record on a full disk still names its host, although the master has taken the VM from it.
+  const isUnsavedRelease = ({ vm, node }: VmLine) =>
+    master.reports.some((report) => report.node === node && report.unsavedReleases?.includes(vm) === true) &&
+    master.table.some((entry) => entry.vm === vm && entry.owner === null);
   return (line) => {
     if (line.wanted !== wanted) return `its wanted state is ${line.wanted}`;
     if (wanted === "running" && restarting.has(line.vm)) return "it is being restarted";
     // While it has an owner, a start may still be under way there.
-    const isOff = line.state === "stopped" && line.node === null && !withInstance.has(line.vm);
+    const hasNoOwner = line.node === null || isUnsavedRelease(line);
+    const isOff = line.state === "stopped" && hasNoOwner && !withInstance.has(line.vm);
     if (wanted === "running" ? isReady(line) : isOff) return null;
     return (
       line.blocked ?? stopNotes(line, line.stopping)[0] ?? line.troubles[0] ?? progressText(line, wanted)
