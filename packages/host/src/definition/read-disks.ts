@@ -130,8 +130,9 @@ export function hostImagesOf(domain: Element): HostImage[] {
         "type",
       );
       const medium = writingOf(disk) === "none" ? { isMedium: true as const } : {};
+      const shareable = writingOf(disk) === "shareable" && { isShareable: true as const };
       const chain = child(source.parentNode as Element, "backingStore") && { hasBackingStore: true as const };
-      return [{ path, type, isWritten, ...medium, ...chain, ...(format ? { format } : {}) }];
+      return [{ path, type, isWritten, ...medium, ...shareable, ...chain, ...(format ? { format } : {}) }];
     });
   });
 }

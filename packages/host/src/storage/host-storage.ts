@@ -1,9 +1,11 @@
 import { QuorateError, type StorageFence, type VmFeature } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
+import { layersOf, pathOf } from "../definition/disk-layers.ts";
 import { otherWrittenFilesOf } from "../definition/other-files.ts";
 import { domainText, parseDomain } from "../definition/parse-domain.ts";
 import { readUuid } from "../definition/read-definition.ts";
 import { hostImagesOf } from "../definition/read-disks.ts";
+import { disksOf } from "../definition/running-disks.ts";
 import { vmNumber } from "../definition/vm-number.ts";
 import type { StorageReachability } from "../storage-probe/storage-probe.ts";
 import { withBackingImages } from "./backing-images.ts";
@@ -131,6 +133,26 @@ export class HostStorage {
       ...(driver.backingImages?.(used.number) ?? []),
     ]);
     return withBackingImages(vm.xml, new Map(found));
+  }
+
+  /**
+   * Returns the XML of a running VM with the real paths of the images that it has opened since its start. A link may lead
+   * away from the storage that its path seems to be on.
+   */
+  async withRealPaths(vm: DefinedVm, live: string): Promise<string> {
+    for (const { driver, used } of this.#usedBy(vm)) {
+      if (driver.realPaths === undefined) continue;
+      const domain = parseDomain(live, "the running VM");
+      const added = [...disksOf(domain).values()]
+        .flatMap(layersOf)
+        .filter(({ type, source }) => type === "file" && used.images.every(({ path }) => path !== pathOf(source)));
+      const paths = added.map(({ source }) => pathOf(source));
+      const real = await driver.realPaths(used, paths);
+      if (real.size === 0) continue;
+      for (const { source } of added) source.setAttribute("file", real.get(pathOf(source)) ?? pathOf(source));
+      return domainText(domain);
+    }
+    return live;
   }
 
   /** Whether the guest must start paused, and wait for `confine`. */

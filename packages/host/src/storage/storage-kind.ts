@@ -86,6 +86,8 @@ export interface HostImage {
   readonly isWritten: boolean;
   /** Set for a CD, a floppy or a read-only disk. The VM can start without it. */
   readonly isMedium?: true;
+  /** Set if other VMs are meant to write to it too. */
+  readonly isShareable?: true;
   /** Such as `qcow2`, if the definition says. */
   readonly format?: string;
   /** Set if the definition names its backing image, or says that it has none. libvirt then ignores its header. */
@@ -178,6 +180,8 @@ export interface StorageDriver {
   backingImages?(number: number): BackingImages;
   /** Lets libvirt find the images of a stopped VM, until the next `prepare`. It names an overlay only after a file that exists. */
   showReadOnly?(vm: StorageVm): Promise<void>;
+  /** Maps those of the paths that lead through symbolic links, and so are not what the marks say, to their real ones. */
+  realPaths?(vm: StorageVm, paths: readonly string[]): Promise<ReadonlyMap<string, string>>;
   /** Called once the instance's process exists, and before its guest first runs. A kind that has it starts VMs paused. */
   confine?(vm: StorageVm): Promise<void>;
   /** Called when the storage gate of a surviving instance has opened again, and before it is resumed after a pause. */

@@ -85,6 +85,15 @@ export async function grantImage(
   throw new QuorateError("TOOL_FAILED", `${vm} cannot use its disk: ${message}.`, remedy);
 }
 
+/** Ends the access that other VMs have through an image's group. No earlier process of the VM may still need it. */
+export async function ungroupImages(shell: HostShell, { number, marks, images }: StorageVm): Promise<void> {
+  const own = images.filter(
+    ({ path, isWritten, isShareable }) => isWritten && isShareable !== true && exportOf(marks, path),
+  );
+  const files = own.map(({ path }) => privatePath(number, path));
+  await shell.run("ungroup", [vmUser(number), libvirtAccount().group, ...files], OPEN_TIMEOUT_MS);
+}
+
 /** The arguments of access.sh. `check` only predicts what a start would achieve. */
 export function accessValues(
   action: Arrival["by"] | "check",

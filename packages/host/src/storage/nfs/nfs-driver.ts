@@ -23,10 +23,11 @@ import { readConnections, servedBy } from "./connections.ts";
 import { exportsOf, mountsDirectoryOf, serverOf } from "./exports.ts";
 import { firewallRemedy, Forwarding } from "./forwarding.ts";
 import { HostShell } from "./host-shell.ts";
-import { grantImage, grantImages } from "./images.ts";
+import { grantImage, grantImages, ungroupImages } from "./images.ts";
 import { renewLostLocks } from "./lost-locks.ts";
 import { mountExports } from "./mount-exports.ts";
 import { BRIDGE, freeSlot, GATEWAY, stationAt } from "./network.ts";
+import { realPaths } from "./real-paths.ts";
 import { recognise } from "./recognise.ts";
 import { Stalls } from "./stalls.ts";
 
@@ -77,6 +78,10 @@ class NfsDriver implements StorageDriver {
 
   recognise(images: readonly HostImage[], number: number, options?: RecogniseOptions): Promise<Recognition> {
     return recognise(this.#shell, images, number, options);
+  }
+
+  realPaths({ marks }: StorageVm, paths: readonly string[]): Promise<Map<string, string>> {
+    return realPaths(this.#shell, marks, paths);
   }
 
   async prepare(vm: StorageVm, arrival: Arrival): Promise<void> {
@@ -134,7 +139,11 @@ class NfsDriver implements StorageDriver {
   }
 
   async confine(vm: StorageVm): Promise<void> {
-    if (this.#attachments.get(vm.number) !== undefined) return confine(this.#shell, vm);
+    if (this.#attachments.get(vm.number) !== undefined) {
+      // The guest need not wait for this. After a failure, the VM's next resume, migration or start repeats it.
+      ungroupImages(this.#shell, vm).catch(() => undefined);
+      return confine(this.#shell, vm);
+    }
     if (exportsOf(vm.marks).length === 0) return;
     // An older version, or libvirt alone, has started this instance.
     throw new QuorateError(

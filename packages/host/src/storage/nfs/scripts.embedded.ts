@@ -18,6 +18,7 @@ export const NFS_SCRIPTS = {
   serves: read("serves"),
   show: read("show"),
   survey: read("survey"),
+  ungroup: read("ungroup"),
 };
 
 export const RELOCK_SCRIPT = readFileSync(join(import.meta.dirname, "scripts", "relock.pl"), "utf8");

@@ -45,7 +45,7 @@ async function compare(
   const { arrivedWith } = record.started ?? {};
   const arrived = arrivedWith === undefined ? null : await definitions.text(arrivedWith, likelyHolders());
   const { runs, starts, removed, given, unprepared, addedNics } = runningChanges(
-    live,
+    await storage.host.withRealPaths({ vm: record.vm, xml: ran.xml }, live),
     {
       ran: ran.xml,
       next: next.xml,

@@ -70,9 +70,8 @@ is_disk_of_other_vm() {
   return 1
 }
 
-is_refused=false
 if [ -n "$first_vm_user" ] && is_disk_of_other_vm; then
-  is_refused=true
+  exit 7
 elif [ "$action" = check ]; then
   # Root may write to any file unless it is squashed.
   if [ "$access" = rw ] && test -w "$file"; then exit; fi
@@ -84,7 +83,7 @@ elif [ "$action" = start ]; then
   if by_owner || by_acl; then exit; fi
 else
   # The source of a live migration is still writing, and the server checks each write. A VM that libvirt started with its
-  # own user keeps its access through the file's group.
+  # own user keeps its access through the file's group, until ungroup.sh ends that.
   if by_acl; then exit; fi
   if [ "${owners#*:}" = "$libvirt_group" ] && chmod g+rw "$file" 2>/dev/null && by_owner; then exit; fi
 fi
@@ -94,6 +93,5 @@ if can_open setpriv --reuid="$user" --regid=kvm --clear-groups 2>/dev/null; then
   [ "$access" = r ] || echo was-writable
   exit
 fi
-if $is_refused; then exit 7; fi
 if can_set_acl && ! command -v $acl_tool >/dev/null; then exit 5; fi
 exit 4
