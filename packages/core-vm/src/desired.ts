@@ -181,6 +181,7 @@ function lasting(record: VmRecord) {
     returns: _t,
     applied: _a,
     mayHaveBooted: _b,
+    mayBeStale: _m,
     started,
     ...rest
   } = record;

@@ -42,6 +42,8 @@ export {
   withChangedDisks,
   withNicsOf,
 } from "./persistent/persistent-definition.ts";
+export { withOtherImages, withOverlayDirectories } from "./definition/disk-doubts.ts";
+export { withErrorDefaults } from "./definition/error-defaults.ts";
 export { unpreparedPart } from "./persistent/compare-definitions.ts";
 export { plainSnapshot, preparedSnapshot } from "./persistent/snapshot-definitions.ts";
 export { type DiskPlace, DiskPresence } from "./persistent/disk-presence.ts";

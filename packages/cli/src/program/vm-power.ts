@@ -3,6 +3,7 @@ import { type Command, Option } from "commander";
 import { timeLimit } from "../argument-types.ts";
 import { endHold, runUnderHold } from "../commands/vm/hold.ts";
 import { restartVms } from "../commands/vm/restart.ts";
+import { chooseImages } from "../commands/vm/choose-images.ts";
 import { startOrStop } from "../commands/vm/start-stop.ts";
 import { DEFAULT_WAIT_MS, type WaitOptions } from "../commands/vm/wait.ts";
 import type { Output } from "../output.ts";
@@ -10,6 +11,7 @@ import { type SetAction, withNodeOptions } from "./registration.ts";
 
 interface Flags {
   all?: boolean;
+  image?: string[];
   wait?: boolean;
   force?: boolean;
   timeout?: number;
@@ -30,10 +32,12 @@ export function addPowerCommands(vm: Command, output: Output, setAction: SetActi
       .option("--wait", `return only when they are ${wanted === "running" ? "ready" : "stopped"}`)
       .addOption(timeoutOption("like --wait, for at most this long").implies({ wait: true }));
     if (wanted === "stopped") command.addOption(forceOption().implies({ wait: true }));
-    setAction(command, (options) => {
+    if (wanted === "running") command.addOption(imageOption());
+    setAction(command, async (options) => {
       const flags = command.opts<Flags>();
+      if (flags.image !== undefined) await chooseImages(options, command.args, flags.image);
       const wait = flags.wait === true ? waitOptions(flags, output) : null;
-      return startOrStop(options, command.args, { wanted, all: flags.all === true, wait });
+      return await startOrStop(options, command.args, { wanted, all: flags.all === true, wait });
     });
   }
   const restarting = withNodeOptions(vm.command("restart"), "act")
@@ -79,4 +83,13 @@ export function forceOption(when = ""): Option {
 export function timeoutOption(description: string): Option {
   const text = `${description} (default: ${durationText(DEFAULT_WAIT_MS)})`;
   return new Option("--timeout <time>", text).argParser(timeLimit);
+}
+
+function imageOption(): Option {
+  return new Option(
+    "--image <image>",
+    "if the VM waits for a choice: the image to start from, once for each disk",
+  )
+    .argParser((image, earlier?: string[]) => [...(earlier ?? []), image])
+    .conflicts("all");
 }

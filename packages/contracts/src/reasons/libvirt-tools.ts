@@ -17,6 +17,12 @@ export const LIBVIRT_TOOL_DECISIONS = {
     rule: "While a libvirt tool restores a VM or may be changing its snapshots, only its host knows its state and its images.",
     otherwise: "Once that host had reported the result, the VM could have been started on another one.",
   },
+  VM_DISK_IN_DOUBT: {
+    weight: "important",
+    rule: "A VM is not started from an image that a snapshot, a merge or a block copy may have left behind, until an administrator has chosen one.",
+    otherwise:
+      "If its last host had reported the end of that change, the VM would have been started from the newest image.",
+  },
   VM_EDIT_UNDONE: {
     weight: "important",
     rule: "An edit by a libvirt tool is checked and stored like `quorate vm define`. If that fails, the edit is kept in a file and libvirt gets the stored definition back.",

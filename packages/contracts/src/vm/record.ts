@@ -3,6 +3,7 @@ import { z } from "zod";
 import { TermSchema } from "../messages/voter-state.ts";
 import { NodeIdSchema } from "../cluster-config.ts";
 import { MoveMarkSchema } from "./balancing.ts";
+import { DiskDoubtsSchema } from "./disk-doubts.ts";
 
 /** A VM's name in libvirt. Older versions reject blanks: see the feature `names-with-blanks`. */
 export const VmIdSchema = z.string().regex(/^[A-Za-z0-9](?:[A-Za-z0-9_.+ -]{0,61}[A-Za-z0-9_.+-])?$/);
@@ -90,6 +91,14 @@ export const VmRecordSchema = z.object({
    * VM from the shared disk would lose those writes. Null or missing means that there is none.
    */
   snapshot: z.string().nullable().optional(),
+  /** The disks that may have their newest data in another image. Older versions drop this and the next three fields. */
+  diskDoubts: DiskDoubtsSchema.optional(),
+  /** The last instance may have changed its disks without that being reported, so the next start examines their files. */
+  mayBeStale: z.literal(true).optional(),
+  /** The images that an administrator has named for the next start, which therefore does not doubt them. */
+  chosenImages: z.array(z.string()).optional(),
+  /** Where the VM has had overlays apart from its images, the latest first. */
+  overlayDirectories: z.array(z.string()).optional(),
   /** Whether the VM is moved by live migration or by a restart. */
   move: VmMoveSchema.optional(),
   /** The preferred host for the VM's first start, or for one by a libvirt tool. The host that starts the VM removes this field. */

@@ -3,6 +3,7 @@ import { clearFailure, completeOperation, noteFailure, type StepError } from "@q
 import { samePlacement } from "../placement.ts";
 import { takeBackup } from "./backups.ts";
 import { killKey, takeKilled } from "./blocked.ts";
+import { endDoubts, noteDoubts } from "./disk-doubts.ts";
 import { applyClose, applyGatesSeen, applyRenewed } from "./gate-outcomes.ts";
 import { notePauseEnd, takeClock } from "./guest-clock.ts";
 import { noteBoot, takeProbe } from "./guest-health.ts";
@@ -42,6 +43,9 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
         return takeKilled(context, operation.step.vm);
       return applyDone(context, operation);
     case "not-started":
+      return setGone(context, factsFor(state, outcome.vm));
+    case "disks-in-doubt":
+      noteDoubts(factsFor(state, outcome.vm), outcome.definition, outcome.disks);
       return setGone(context, factsFor(state, outcome.vm));
     case "copies-seen":
       return applyInstancesSeen(context, operation, outcome);
@@ -125,7 +129,10 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "start-copy": {
       const facts = factsFor(context.state, step.vm);
       facts.unannounced = true;
-      if (!isHold(facts)) noteBoot(context, facts, "start");
+      if (!isHold(facts)) {
+        noteBoot(context, facts, "start");
+        endDoubts(facts);
+      }
       // A reset during the start may have paused the guest, and inspections ignored it.
       if (context.nowUs < (facts.reconnectsUntilUs ?? 0)) context.state.instancesStale = true;
       return setInstance(context, step.vm, "running");

@@ -19,6 +19,7 @@ import {
 } from "../placement.ts";
 import { arrivalsOf } from "./arrivals.ts";
 import { waitsForBackup, watchBackup } from "./backups.ts";
+import { markOfClaim } from "./disk-doubts.ts";
 import { isClaimed } from "./gates.ts";
 import { planClock } from "./guest-clock.ts";
 import { forgetForcedStops, orderIfForced, planStop, reviewStop, withdrawStop } from "./guest-stop.ts";
@@ -245,6 +246,7 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
     ...snapshot,
     ...guarantee,
     ...paused,
+    ...markOfClaim(facts, ordered),
     placement,
     started,
     released: null,

@@ -8,7 +8,17 @@ export interface RunningVm {
   /** The definitions in the record that the running VM was compared with. */
   seen: { definition: string; started: string | null };
   /** The record's new values: `next` describes the next start, and `started` the running instance. */
-  next: Pick<VmRecord, "definition" | "storage" | "gated" | "fencedByStorage" | "storages" | "snapshot">;
+  next: Pick<
+    VmRecord,
+    | "definition"
+    | "storage"
+    | "gated"
+    | "fencedByStorage"
+    | "storages"
+    | "snapshot"
+    | "diskDoubts"
+    | "overlayDirectories"
+  >;
   started: NonNullable<VmRecord["started"]>;
   /** The placement of the compared instance, if its record has `onlyByTool`. */
   toolStart?: PlacementName;
@@ -26,6 +36,8 @@ export function followRunning(context: VmContext, { vm, seen, next, started, too
   if (record.definition !== seen.definition || (record.started?.definition ?? null) !== seen.started) return;
   if (!samePlacement(facts.instance?.placement, record.placement)) return;
   facts.record = { ...record, ...next, started, revision: record.revision + 1 };
+  // A choice that came too late must not apply to a later doubt.
+  delete facts.record.chosenImages;
   if (isGated(record) && !isGated(facts.record)) facts.record.failoverEnded = true;
   if (samePlacement(toolStart, record.placement)) delete facts.record.onlyByTool;
   if (isOnlyNotes(record, facts.record)) return;

@@ -1,5 +1,6 @@
 /** The operations that the core orders from its shell, and their outcomes. */
 import type {
+  DiskDoubt,
   FullDisk,
   InstanceCondition,
   InstanceReport,
@@ -122,6 +123,8 @@ export type VmOutcome =
   | { kind: "done" }
   /** The start of a VM that only a tool may start has left no process. */
   | { kind: "not-started"; vm: VmId }
+  /** The VM was not started from this definition, because another image may have newer data. */
+  | { kind: "disks-in-doubt"; vm: VmId; definition: string; disks: DiskDoubt[] }
   | { kind: "failed"; error: StepError }
   /** `ends` tells how the instances that are gone have ended, where that is known. */
   | {

@@ -3,6 +3,7 @@ import type { Reason, VmRecord } from "@quorate/contracts";
 import { clearFailure, hasFailed, orderStep, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
 import { hasStep, killIfBlocked, killKey } from "./blocked.ts";
+import { markedForRelease } from "./disk-doubts.ts";
 import { cancelMigration } from "./migration.ts";
 import { releasedMark } from "./move-mark.ts";
 import { instanceKey } from "./operations.ts";
@@ -127,7 +128,12 @@ export function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
     ...(isChanged ? { ranWith, ...(removed && { removed }) } : {}),
     ...(facts.movedTo === null && ranWithMib !== undefined && { ranWithMib }),
   };
-  facts.record = { ...record, ...releasedMark(facts), started: null, released };
+  facts.record = {
+    ...markedForRelease(context.state, facts, record),
+    ...releasedMark(facts),
+    started: null,
+    released,
+  };
   if (facts.instance === null) facts.movedTo = null;
   facts.confirmed = null;
   // Without a master the order would stay, and libvirt's next process would not count as unmanaged.

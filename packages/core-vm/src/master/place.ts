@@ -1,5 +1,7 @@
 import {
   CLOCK_RATE_ERROR,
+  doubtsOf,
+  doubtsText,
   type NodeId,
   type ReasonCode,
   type VmId,
@@ -183,6 +185,12 @@ function mayBePlaced(context: RelocatorContext, entry: VmEntry, newest: StoredRe
   const holders = possibleHolders(context, vm, newest.record);
   if (holders.length > 0) {
     waitForHolders(context, vm, holders);
+    return false;
+  }
+  const doubts = doubtsOf(newest.record);
+  // A hold lets the administrator look at the images.
+  if (doubts.length > 0 && newest.record.hold === undefined) {
+    block(context, vm, "VM_DISK_IN_DOUBT", doubtsText(vm, doubts));
     return false;
   }
   if (waitsForBoot(context, newest)) return false;

@@ -1,7 +1,8 @@
-/** Directed cases for a VM that only a tool may start (ADR 93). Each returns whether its rule held. */
+/** Directed cases for a VM that only a tool may start (ADR 93), or whose images a tool was changing. Each returns whether its rule held. */
 import type { PlacementName } from "@quorate/contracts";
 import { afterCommand } from "../../src/desired.ts";
 import { planToolStart, type ToolStart } from "../../src/domains/start-answers.ts";
+import { CASES as DISK_DOUBT_CASES } from "./disk-doubt-cases.ts";
 import { HostBench, OURS, recordAt, running } from "./host-bench.ts";
 import { record, TOKEN_US, withRunningVm } from "./master-bench.ts";
 
@@ -106,4 +107,5 @@ export const CASES: Record<string, () => boolean> = {
     });
     return desired.record.onlyByTool === undefined;
   },
+  ...DISK_DOUBT_CASES,
 };

@@ -3,6 +3,7 @@ import { isIP } from "node:net";
 import type { Element } from "@xmldom/xmldom";
 import { domainText, parseDomain } from "./parse-domain.ts";
 import { child, children, isOnWebServer } from "./disk-layers.ts";
+import { withoutErrorDefaults } from "./error-defaults.ts";
 import { usesWebServer } from "../storage/iscsi/portals.ts";
 
 const HOST_NAME = /<host\s[^>]*\bname\s*=\s*["']([^"']+)["']/g;
@@ -16,11 +17,13 @@ const WEB_PORTS: Readonly<Record<string, string>> = { http: "80", https: "443", 
  * VM.
  */
 export async function completeDefinition(
-  xml: string,
+  given: string,
   fileName: string,
   uuidOf: (name: string) => Promise<string>,
   pinsWebServers = false,
 ): Promise<string> {
+  // It may be the XML of a running VM.
+  const xml = withoutErrorDefaults(given);
   const hasNames = [...xml.matchAll(HOST_NAME)].some(([, name = ""]) => isName(name));
   const hasWebServers = pinsWebServers && needsConfinement(xml);
   // Most definitions are complete, and need not be parsed.

@@ -12,8 +12,7 @@ import {
   obstacleOfPath,
   obstacleOfSharedFile,
 } from "./obstacle-texts.ts";
-
-const QEMU_NAMESPACE = "http://libvirt.org/schemas/domain/qemu/1.0";
+import { QEMU_NAMESPACE } from "./xml-elements.ts";
 
 export function obstaclesOf(
   disks: readonly VmDisk[],

@@ -1,10 +1,16 @@
 /**
- * libvirt attaches a disk or medium as it was given, and QEMU cannot change its error policy afterwards. So it is
- * prepared when the guest continues in a new process (ADR 92).
+ * libvirt attaches a disk or medium as it was given, and QEMU cannot change its settings afterwards. So what the process's
+ * defaults do not cover is prepared when the guest continues in a new process (ADR 92).
  */
 import type { Element } from "@xmldom/xmldom";
 import { restoreDisks, rewriteDisks, storageOf, withMarksOf } from "../storage/kinds.ts";
 import { child, layersOf } from "./disk-layers.ts";
+import {
+  disksWithoutPolicy,
+  hasErrorDefaults,
+  withErrorDefaults,
+  withoutErrorDefaults,
+} from "./error-defaults.ts";
 import { mediumOf } from "./host-differences.ts";
 import { domainText, parseDomain } from "./parse-domain.ts";
 import { isStartedOutside, makeMediumOptional, prepareDisks } from "./prepare-definition.ts";
@@ -18,7 +24,11 @@ export const PREPARED_SETTINGS = ["cache", "error_policy", "rerror_policy"];
 
 /** The targets of the disks that pass errors on to the guest, or use the page cache, although a start prevents that. */
 export function unpreparedDisks(live: string, definition: string): string[] {
-  return [...preparedDrivers(live, definition).keys()];
+  const domain = parseDomain(live, SOURCE);
+  if (hasErrorDefaults(live))
+    for (const disk of disksWithoutPolicy(domain))
+      child(disk, "driver")?.setAttribute("error_policy", "stop");
+  return [...preparedDrivers(withoutErrorDefaults(domainText(domain)), definition).keys()];
 }
 
 /**
@@ -26,7 +36,18 @@ export function unpreparedDisks(live: string, definition: string): string[] {
  * start, such as a backup's overlay, may still have the administrator's path, which that process would open before it
  * is confined. `definition` knows the storage of the disks.
  */
-export function withPreparedDisks(live: string, definition = live): string | null {
+export function withPreparedDisks(
+  live: string,
+  definition = live,
+  hasDefaults = hasErrorDefaults(live),
+): string | null {
+  const plain = withoutErrorDefaults(live);
+  const prepared = withPreparedImages(plain, definition);
+  if (prepared === null && hasDefaults === hasErrorDefaults(live)) return null;
+  return hasDefaults ? withErrorDefaults(prepared ?? plain) : (prepared ?? plain);
+}
+
+function withPreparedImages(live: string, definition: string): string | null {
   const restored = restoreDisks(live);
   const domain = parseDomain(restored, SOURCE);
   rewriteDisks(domain, numberOf(domain));

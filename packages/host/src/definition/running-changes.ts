@@ -1,5 +1,6 @@
-import type { NicLink } from "@quorate/contracts";
-import { withSwitchedDisks } from "../storage/replicated/definitions.ts";
+import type { DiskDoubt, NicLink } from "@quorate/contracts";
+import { isBeingSwitched, withSwitchedDisks } from "../storage/replicated/definitions.ts";
+import { doubtsAbout, mirroredDisks } from "./disk-doubts.ts";
 import { type HotpluggedDevices, hotpluggedDevices } from "./hotplugged-devices.ts";
 import { unpreparedDisks } from "./hotplugged-disks.ts";
 import { removedDevices } from "./removed-devices.ts";
@@ -27,6 +28,8 @@ interface RunningChanges {
   readonly given: HotpluggedDevices;
   readonly addedNics: NicLink[];
   readonly unprepared: string[];
+  /** The disks of the next start that a job may switch to another image at any moment. */
+  readonly doubts: DiskDoubt[];
 }
 
 /** Compares the XML of a running VM with its stored definitions. */
@@ -49,5 +52,7 @@ export function runningChanges(
     given: hotpluggedDevices(live, next, ran, vacated, gatedTaps),
     addedNics: addedNics(live, ran),
     unprepared: unpreparedDisks(live, runs ?? ran),
+    // A switch to replicated disks copies only an empty overlay.
+    doubts: isBeingSwitched(live) ? [] : doubtsAbout(starts ?? next, mirroredDisks(live, runs ?? ran)),
   };
 }

@@ -119,7 +119,8 @@ function sharesLayer(disk: Element, now: Element): boolean {
   return keysOf(disk).some((key) => found.includes(key));
 }
 
-function replaceSource(disk: Element, now: Element): void {
+/** Gives `disk` the images of `now`. */
+export function replaceSource(disk: Element, now: Element): void {
   // The disk was switched within the same process, which is still restricted to these networks.
   const networks =
     cephSourcesOf(disk)

@@ -1,6 +1,8 @@
 import { DOMParser, type Document, type Element } from "@xmldom/xmldom";
 import { child, children } from "./disk-layers.ts";
 
+export const QEMU_NAMESPACE = "http://libvirt.org/schemas/domain/qemu/1.0";
+
 /** The root of a document that libvirt has printed. */
 export function parseLibvirtXml(xml: string): Element {
   return new DOMParser().parseFromString(xml.trim(), "text/xml").documentElement as Element;

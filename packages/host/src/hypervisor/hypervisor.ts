@@ -299,6 +299,8 @@ export interface MigrationTarget extends MemoryDestination {
   readonly onUndefined?: () => void;
   /** Whether the target makes its own copies of an incoming VM's boot files. */
   readonly copiesBootFiles?: boolean;
+  /** Whether the target knows the arguments that make attached disks pause the guest on an error. */
+  readonly knowsErrorDefaults?: boolean;
   /** The bandwidth limit in MiB/s. If it is 0 or missing, only a limit set with `virsh migrate-setspeed` applies. */
   readonly bandwidthMibPerS?: number | undefined;
 }

@@ -11,6 +11,7 @@ import { vmNumber } from "../definition/vm-number.ts";
 import type { MigrationTracker } from "./migration-tracker.ts";
 import { resolveDefinition } from "../definition/resolve-definition.ts";
 import { withMarksOf } from "../storage/kinds.ts";
+import { withErrorDefaults } from "../definition/error-defaults.ts";
 import { withPreparedDisks } from "../definition/hotplugged-disks.ts";
 import { queryStates } from "./state-query.ts";
 import { withFile } from "./with-file.ts";
@@ -126,7 +127,7 @@ export class OutgoingMigrations {
    */
   async #gatedXml(
     name: string,
-    { copiesBootFiles, definition = "" }: MigrationTarget,
+    { copiesBootFiles, knowsErrorDefaults = false, definition = "" }: MigrationTarget,
   ): Promise<{ xml: string; isAdopted: boolean } | null> {
     const [live] = await liveDomains(this.#libvirt, [name]);
     if (live === undefined) return null;
@@ -135,14 +136,15 @@ export class OutgoingMigrations {
     const command = (domain: string) => ["dumpxml", domain, "--migratable", "--security-info"];
     const xml = (await this.#libvirt.runOnActive(name, command)) ?? "";
     if (!isOutside) {
-      const changed = xml === "" ? null : withPreparedDisks(xml, definition);
+      const changed = xml === "" ? null : withPreparedDisks(xml, definition, knowsErrorDefaults);
       return changed === null ? null : { xml: changed, isAdopted: false };
     }
     const uuid = uuidOf(xml) ?? "";
     // The NICs and storage must match the stored definition, from which the target's gates are loaded.
     const resolved = await resolveDefinition(xml, name, this.#resources);
     const complete = await completeDefinition(resolved, name, () => Promise.resolve(uuid));
-    const prepared = prepareDefinition(withMarksOf(definition, complete), { number: vmNumber(uuid) });
+    const gated = prepareDefinition(withMarksOf(definition, complete), { number: vmNumber(uuid) });
+    const prepared = knowsErrorDefaults ? withErrorDefaults(gated) : gated;
     return {
       xml: copiesBootFiles === true ? await copyBootFiles(this.#libvirt.context, name, prepared) : prepared,
       isAdopted: true,

@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { Element } from "@xmldom/xmldom";
 import { completeDomain } from "../definition/complete-definition.ts";
+import { withoutErrorDefaults } from "../definition/error-defaults.ts";
 import { domainText, parseDomain } from "../definition/parse-domain.ts";
 import { readDomain } from "../definition/read-definition.ts";
 import { resolveDomain } from "../definition/resolve-definition.ts";
@@ -19,7 +20,7 @@ interface DefiningHost {
  * once. Throws QuorateError.
  */
 export async function definitionNeeds(given: string, host: DefiningHost) {
-  const domain = parseDomain(given, "the definition");
+  const domain = parseDomain(withoutErrorDefaults(given), "the definition");
   await resolveDomain(domain, host.resources);
   await completeDomain(domain, () => Promise.resolve(randomUUID()));
   await host.mark(domain);

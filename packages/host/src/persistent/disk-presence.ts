@@ -1,7 +1,10 @@
 /** Finds out whether the files and logical volumes of VMs exist. libvirt has no event for the deletion of a volume. */
+import type { DiskDoubt, VmRecord } from "@quorate/contracts";
+import { doubtsAbout } from "../definition/disk-doubts.ts";
 import { keepSnapshots } from "../definition/running-disks.ts";
 import { fileStampOf } from "../hypervisor/status-files.ts";
 import { FileProbe } from "../offers/system-facts.ts";
+import { newerImages } from "../storage/newer-images.ts";
 import { listPhysicalVolumes, listVolumes } from "../storage/san/lvm.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { inHostMounts } from "../tools/host-mounts.ts";
@@ -95,6 +98,22 @@ export class DiskPresence {
   async keepExistingSnapshots(xml: string, before: string): Promise<string | null> {
     if (keepSnapshots(xml, before) === null) return null;
     return keepSnapshots(xml, before, await this.deletedOverlays(xml, before));
+  }
+
+  /**
+   * Lists the disks that the VM must not be started with, until its administrator has chosen their images. `prepared` is what
+   * libvirt would start for the definition `xml`. Throws QuorateError if a file server does not answer.
+   */
+  async doubtsBeforeStart(
+    { diskDoubts, mayBeStale, chosenImages = [], overlayDirectories }: VmRecord,
+    xml: string,
+    prepared: string,
+  ): Promise<DiskDoubt[]> {
+    const found = mayBeStale === true ? await newerImages(this.#context, prepared, overlayDirectories) : [];
+    const noted = doubtsAbout(xml, diskDoubts?.disks ?? []).filter(({ target }) =>
+      found.every((each) => each.target !== target),
+    );
+    return [...noted, ...found].filter(({ stored }) => !chosenImages.includes(stored));
   }
 
   /** Lists the groups too, because a group that this host cannot reach says nothing about its volumes. */

@@ -1,6 +1,7 @@
 /** Converts between a stored definition and the persistent one that libvirt's tools show, edit and start (ADR 77). */
 import type { Document, Element } from "@xmldom/xmldom";
 import { children, keyOfLayer, layersOf } from "../definition/disk-layers.ts";
+import { withoutErrorDefaults } from "../definition/error-defaults.ts";
 import { domainText, parseDomain } from "../definition/parse-domain.ts";
 import { prepareDefinition } from "../definition/prepare-definition.ts";
 import { readUuid } from "../definition/read-definition.ts";
@@ -30,7 +31,7 @@ export function hasOwnUser(xml: string): boolean {
 
 /** Returns an edited persistent definition as `vm define` takes it. Throws QuorateError DEFINITION_BROKEN. */
 export function editedDefinition(xml: string): string {
-  const domain = parseDomain(restoreDisks(xml), SOURCE);
+  const domain = parseDomain(restoreDisks(withoutErrorDefaults(xml)), SOURCE);
   const label = userLabelOf(domain);
   if (label !== null && isVmUser(parseInt(textAt(label, "label") ?? "", 10))) domain.removeChild(label);
   for (const nic of devicesOf(domain, "interface"))

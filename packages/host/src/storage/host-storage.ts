@@ -145,7 +145,9 @@ export class HostStorage {
       const domain = parseDomain(live, "the running VM");
       const added = [...disksOf(domain).values()]
         .flatMap(layersOf)
-        .filter(({ type, source }) => type === "file" && used.images.every(({ path }) => path !== pathOf(source)));
+        .filter(
+          ({ type, source }) => type === "file" && used.images.every(({ path }) => path !== pathOf(source)),
+        );
       const paths = added.map(({ source }) => pathOf(source));
       const real = await driver.realPaths(used, paths);
       if (real.size === 0) continue;

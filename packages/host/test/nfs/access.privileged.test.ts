@@ -1,6 +1,15 @@
 /** access.sh on a local file system, which stands in for the VM's own mount. */
 import { spawnSync } from "node:child_process";
-import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
@@ -47,7 +56,14 @@ const KVM = 993;
 function shellWithKvm(): HostShell {
   const groups = join(root, "group");
   writeFileSync(groups, `kvm:x:${KVM}:\n`, { mode: 0o644 });
-  const commandPrefix = ["unshare", "--mount", "sh", "-ec", 'mount --bind "$0" /etc/group; exec "$@"', groups];
+  const commandPrefix = [
+    "unshare",
+    "--mount",
+    "sh",
+    "-ec",
+    'mount --bind "$0" /etc/group; exec "$@"',
+    groups,
+  ];
   return new HostShell({ nowUs: monotonicNowUs, commandPrefix });
 }
 
@@ -96,7 +112,9 @@ it.each([
 <devices><disk type='file'><driver type='qcow2'/>${disk}<target dev='vda'/></disk></devices></domain>`;
   const base = `<source file='${mount}/base'/>`;
   const xml = domainOf(base);
-  const live = domainOf(`<source file='${mount}/${kind}/o'/><backingStore type='file'>${base}</backingStore>`);
+  const live = domainOf(
+    `<source file='${mount}/${kind}/o'/><backingStore type='file'>${base}</backingStore>`,
+  );
   const probe = { check: () => Promise.reject(new Error("no server")), close: () => Promise.resolve() };
   const driver = createNfsDriver({ host: { nowUs: monotonicNowUs }, probe }, join(root, "state"));
   const resolved = await new HostStorage(new Map([["nfs", driver]])).withRealPaths({ vm: "web", xml }, live);

@@ -34,7 +34,7 @@ const plan = async (): Promise<unknown> =>
   JSON.parse(await run(`quorate plan --if 'node ${home} down' --json || true`));
 const withSpare = (): unknown => expect.arrayContaining([expect.objectContaining({ vm: "spare" })]);
 
-async function followRemedy(code: string, notifiedAs = code): Promise<string> {
+async function followRemedy(code: string, notifiedAs: string): Promise<string> {
   await expect.poll(notified, POLL).toContainEqual(expect.stringMatching(notifiedAs));
   const command =
     /: (quorate [^:"]*)"/.exec(await run(`quorate status --json | grep -A9 ${code}`))?.[1] ?? "false";
@@ -65,13 +65,21 @@ virsh change-media vm1 hdc /var/lib/t.iso --insert --live --config
 virsh attach-interface vm1 bridge vmbr0 --model virtio --mac ${mac} --live --config; virsh reset vm1`);
     await expect.poll(gatedTaps, POLL).toHaveLength(1);
     boot = await bootNameOf(product, 1);
-    await expect
-      .poll(() => shown("vm1"), POLL)
-      .toMatchObject({ obstacles: [], troubles: [expect.stringContaining("vdb")] });
+    await expect.poll(() => shown("vm1"), POLL).toMatchObject({ obstacles: [], troubles: [] });
   });
 
-  it("are prepared by the live migration that the notification recommends", async () => {
-    home = Number((await followRemedy("disk_unprepared")).split(" ").at(-1));
+  it("give the guest no I/O error while its gate is closed", async () => {
+    for (const node of [4, 8]) await product.lab.cut(node);
+    await expect.poll(() => run("virsh domstate vm1"), POLL).toContain("paused");
+    await product.lab.heal();
+    await expect.poll(() => run("virsh domstate vm1"), POLL).toContain("running");
+    expect(await bootNameOf(product, 1)).toBe(boot);
+    expect(await run("cat /var/log/quorate-guests/vm1.log")).not.toContain("I/O error");
+  });
+
+  it("move with the VM", async () => {
+    await run("quorate vm move vm1 4");
+    home = 4;
     expect([await bootNameOf(product, 1), (await gatedTaps()).length]).toEqual([boot, 1]);
     await run(`ss -K dport = :${guestOf(2).diskPort}; nft flush ruleset`);
     await expect.poll(() => run("nft list ruleset"), POLL).toContain("tap_group");

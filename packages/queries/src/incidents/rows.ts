@@ -247,6 +247,7 @@ const WAITS = codes(
   "VM_NO_ROOM",
   "VM_NO_CURRENT_COPY",
   "VM_DISK_IN_USE",
+  "VM_DISK_IN_DOUBT",
   "VM_STORAGE_GONE",
   "VM_BOOT_GRACE",
   "VM_FAILED",

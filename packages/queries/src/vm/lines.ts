@@ -1,4 +1,6 @@
 import {
+  type DiskDoubt,
+  printable,
   fullDiskText,
   HostNames,
   type InstanceReport,
@@ -300,7 +302,12 @@ function problemsOf(
     ...given,
     ...(record.started?.unprepared ?? []).map(unpreparedNote),
     ...(record.started?.removed ?? []),
+    ...(instance == null ? [] : (record.diskDoubts?.disks ?? []).map(mirrorNote)),
   ];
+}
+
+function mirrorNote({ target, other }: DiskDoubt): string {
+  return `disk ${target} is being mirrored to ${printable(other)}: until that ends, a failover waits for your choice of an image`;
 }
 
 export function unpreparedNote(target: string): string {

@@ -1,4 +1,5 @@
 import { ATTACHED_NIC_GUARDS } from "./attached-nics.ts";
+import { DISK_DOUBT_GUARDS } from "./disk-doubts.ts";
 import { COMMAND_GUARDS } from "./commands.ts";
 import { DISKS } from "./disks.ts";
 import { EXTENSION_GUARDS } from "./extensions.ts";
@@ -56,4 +57,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...TOOL_GUARDS,
   ...TOOL_START_GUARDS,
   ...ATTACHED_NIC_GUARDS,
+  ...DISK_DOUBT_GUARDS,
 ];

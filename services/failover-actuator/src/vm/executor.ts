@@ -8,7 +8,12 @@ import {
 } from "@quorate/contracts";
 import { type identityOf, type InstanceEnd, isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-vm";
 import { type Hypervisor, type ObservedVm, type VmGate, vmNumber, prepareDefinition } from "@quorate/host";
-import { type DiskHolds, refuseUngatedNetworks } from "@quorate/host/resources";
+import {
+  type DiskHolds,
+  type DiskPresence,
+  refuseUngatedNetworks,
+  withErrorDefaults,
+} from "@quorate/host/resources";
 import { type Definitions, addRecordToRuleset } from "./inventory/definitions.ts";
 import type { ConfiguredWatchdog } from "./fencing/configured-watchdog.ts";
 import type { FirmwareSync } from "./firmware/firmware-sync.ts";
@@ -38,6 +43,7 @@ export interface VmDeps {
   readonly watchdog: ConfiguredWatchdog;
   readonly pauses: OwnPauses;
   readonly holds: DiskHolds;
+  readonly presence: Pick<DiskPresence, "doubtsBeforeStart">;
   readonly storage: VmStorage;
   readonly migrations: Pick<Migrations, "send" | "awaitEnd" | "inherited" | "forget" | "cancel">;
   readonly processors: Pick<Processors, "checkArrival">;
@@ -359,6 +365,13 @@ async function start(
   await storage.prepare(defined, null);
   const number = vmNumber(parsed.uuid);
   const prepared = prepareDefinition(storage.withBackingImages(defined), { number });
+  // A tool that restores or reverts the VM names the images itself.
+  const disks =
+    step.record.onlyByTool === true ? [] : await deps.presence.doubtsBeforeStart(step.record, xml, prepared);
+  if (disks.length > 0) {
+    await deps.storage.leaveAfterEnd(step.vm, ["starting"]);
+    return { kind: "disks-in-doubt", vm: step.vm, definition: step.record.definition, disks };
+  }
   const own = deps.allCopyBootFiles() ? await deps.hypervisor.copyBootFiles(step.vm, prepared) : prepared;
   // The tap of an Open vSwitch port can be gated only once it exists, and so can a process, so the guest starts paused.
   const paused = hasGatedPorts(parsed) || storage.needsConfining(defined);
@@ -369,7 +382,7 @@ async function start(
     await deps
       .guard()
       .whileStarting(step.vm, () =>
-        deps.hypervisor.start(step.vm, own, { paused, memoryMib: parsed.memoryMib }),
+        deps.hypervisor.start(step.vm, withErrorDefaults(own), { paused, memoryMib: parsed.memoryMib }),
       );
   });
   if (starter === "nobody") {

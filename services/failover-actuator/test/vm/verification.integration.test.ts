@@ -1,10 +1,10 @@
 import { join } from "node:path";
-import { type RecordEntry, VmIncarnationFileSchema } from "@quorate/contracts";
+import { VmIncarnationFileSchema } from "@quorate/contracts";
 import { readStateFile, writeStateFile } from "@quorate/runtime";
 import { mentioning, until } from "@quorate/testing";
-import { definitionDigest } from "@quorate/host/resources";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { DISK_BYTES, MemoryDrbd } from "./support/memory-drbd.ts";
+import { serveRecords } from "./support/serve-records.ts";
 import { configFor, localDefinitionOf, type VmHost, VMS_CONFIG, VmSite } from "./support/vm-site.ts";
 
 const SERVICE = "failover-actuator";
@@ -14,30 +14,6 @@ let site: VmSite;
 let first: VmHost;
 let second: VmHost;
 let disks: [MemoryDrbd, MemoryDrbd];
-
-/** The master's store, without a quorum. */
-function serveRecords(master: VmHost): void {
-  const entries = new Map<string, RecordEntry>();
-  const documents = new Map<string, string>();
-  master.bus.serve("config-distributor", "records-documents", ({ digests }) => ({
-    texts: digests.flatMap((digest) => documents.get(digest) ?? []),
-  }));
-  const ref = { term: 1, version: 1, writer: "master" };
-  master.readRecords = () => ({
-    term: 1,
-    delta: { ref, origin: null, since: null, entries: [...entries.values()] },
-  });
-  master.bus.serve("config-distributor", "records-commit", ({ writes, texts }) => {
-    for (const text of texts) documents.set(definitionDigest(text), text);
-    const isConflict = writes.some(({ key, expected }) => (entries.get(key)?.version ?? 0) !== expected);
-    if (isConflict) return { isConflict };
-    ref.version += 1;
-    for (const { key, value } of writes)
-      entries.set(key, { key, value, documents: [], version: ref.version });
-    for (const host of [first, second]) void host.components.records.prepare().catch(() => null);
-    return { isConflict };
-  });
-}
 
 const described = async (host: VmHost) => (await host.ask()).replicated?.[0];
 const details = () => [...first.logged.slice(-15), ...second.logged.slice(-15)].join("\n");
@@ -84,7 +60,7 @@ beforeEach(async () => {
   [disks[0].peer, disks[1].peer] = [disks[1], disks[0]];
   const config = configFor([2, 4]);
   [first, second] = [await site.host(2, config, disks[0]), await site.host(4, config, disks[1])];
-  serveRecords(first);
+  serveRecords(first, () => [first, second]);
   for (const host of [first, second]) host.publishQuorum({ leader: 2, members: [2, 4] });
   await until("both hosts report", () =>
     [first, second].every(({ components }) => Object.keys(components.vmLoop.cluster.reports).length === 2),

@@ -116,6 +116,11 @@ export const VM_COMMANDS = {
     }),
     answer: answer({ recorded: RecordedCommandSchema }),
   })),
+  /** Names the image to start from for each disk that is in doubt. */
+  "machine-choose-images": verb(() => ({
+    request: z.object({ vm: VmIdSchema, images: z.array(z.string()), by: OptionalIssuerSchema }),
+    answer: answer({}),
+  })),
   /** Begins a hold of a stopped VM's disks on this node, or ends one on any node. Without an id, any hold is ended. */
   "machine-hold": verb(() => ({
     request: z.object({

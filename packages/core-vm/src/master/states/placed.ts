@@ -1,3 +1,4 @@
+import { doubtsOf } from "@quorate/contracts";
 import { backOffUs, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../../placement.ts";
 import { candidateNodes, lacksDisk } from "../place.ts";
@@ -29,7 +30,7 @@ export function reviewPlaced(context: RelocatorContext, entry: OwnedEntry): void
     );
   }
   if (record?.wanted !== "running") return;
-  if (record.onlyByTool === true) return;
+  if (record.onlyByTool === true || doubtsOf(record).length > 0) return;
   // The VM was started again before its ordered end was reported.
   const given = context.masterState.lastSent[owner]?.given[vm];
   if (given?.wasStopped === true && samePlacement(given.placement, placement) && end.code === undefined) {

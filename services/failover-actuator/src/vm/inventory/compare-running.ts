@@ -1,6 +1,13 @@
-import { type NodeId, type QuorateError, UNGATED_PROCESS_NOTE, type VmRecord } from "@quorate/contracts";
+import {
+  isSameJson,
+  type NodeId,
+  type QuorateError,
+  UNGATED_PROCESS_NOTE,
+  type VmRecord,
+} from "@quorate/contracts";
 import type { RunningVm } from "@quorate/core-vm";
 import { isHostLocalDisk, runningChanges } from "@quorate/host";
+import { withOverlayDirectories } from "@quorate/host/resources";
 import { hasGatedPorts } from "../gates/open-vswitch.ts";
 import { gateNics, type NicDeps } from "../gates/added-nics.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
@@ -44,7 +51,7 @@ async function compare(
   const next = await definitions.find(record.definition, likelyHolders());
   const { arrivedWith } = record.started ?? {};
   const arrived = arrivedWith === undefined ? null : await definitions.text(arrivedWith, likelyHolders());
-  const { runs, starts, removed, given, unprepared, addedNics } = runningChanges(
+  const { runs, starts, removed, given, unprepared, addedNics, doubts } = runningChanges(
     await storage.host.withRealPaths({ vm: record.vm, xml: ran.xml }, live),
     {
       ran: ran.xml,
@@ -56,8 +63,10 @@ async function compare(
     gatedTaps,
   );
   const bypassesGates = given.ungated.length > 0;
+  const doubtsFor = (definition: string) => (doubts.length === 0 ? null : { definition, disks: doubts });
   const isGiven =
     arrivedWith === undefined &&
+    isSameJson(doubtsFor(record.definition), record.diskDoubts ?? null) &&
     unprepared.join() === (record.started?.unprepared ?? []).join() &&
     JSON.stringify(addedNics) === JSON.stringify(record.started?.addedNics ?? []) &&
     record.onlyByTool !== true &&
@@ -107,11 +116,17 @@ async function compare(
   const hasLocalDisk = running.parsed?.disks.some(
     (disk) => isHostLocalDisk(disk) && parsed?.disks.every(({ target }) => target !== disk.target),
   );
+  const overlayDirectories = withOverlayDirectories(record.overlayDirectories ?? [], parsed?.disks ?? []);
   found({
     vm: record.vm,
     seen: { definition: record.definition, started: record.started?.definition ?? null },
     ...(record.onlyByTool === true && { toolStart: record.placement }),
-    next: { definition: following.digest, ...relocatability },
+    next: {
+      definition: following.digest,
+      ...relocatability,
+      diskDoubts: doubtsFor(following.digest) ?? undefined,
+      ...(overlayDirectories.length > 0 && { overlayDirectories }),
+    },
     started: {
       definition: held.digest,
       gated,

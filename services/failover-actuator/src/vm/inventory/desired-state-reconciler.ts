@@ -109,7 +109,10 @@ export class DesiredStateReconciler {
     return outcome !== "try-again";
   }
 
-  async #fetchDefinition({ vm, definition }: VmRecord, previous: VmRecord | null): Promise<KnownDefinition> {
+  async #fetchDefinition(
+    { vm, definition, chosenImages }: VmRecord,
+    previous: VmRecord | null,
+  ): Promise<KnownDefinition> {
     const { definitions, hypervisor, otherNodes, logFailure } = this.#deps;
     // The host on which `vm define` was issued has turned the autostart off already.
     const isFromElsewhere = definitions.peek(definition) === undefined;
@@ -121,6 +124,8 @@ export class DesiredStateReconciler {
           .catch((error: unknown) => logFailure(error, `the autostart of ${vm} is unknown`));
       return known;
     }
+    // The administrator may have chosen the image below an overlay.
+    if (chosenImages !== undefined) return known;
     const ran = await definitions.find(previous.definition, otherNodes()).catch(() => null);
     const followed =
       ran === null ? null : await this.#deps.presence.keepExistingSnapshots(known.xml, ran.xml);

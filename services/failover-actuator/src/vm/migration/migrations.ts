@@ -151,6 +151,7 @@ export class Migrations {
         definition: this.#definitionOf(vm),
         bandwidthMibPerS: bandwidthMibPerS ?? this.#options.bandwidthMibPerS(),
         copiesBootFiles: report?.features?.includes("boot-file-copies") === true,
+        knowsErrorDefaults: report?.features?.includes("safe-defaults") === true,
         resultFile: this.#notes.resultFileOf(vm),
         onConfirmed: () => {
           ended.abort();

@@ -1,5 +1,6 @@
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import { cancelMigration } from "../commands/cancel-migration.ts";
+import { chooseImages } from "../commands/choose-images.ts";
 import { confirmOff, masterTerm } from "../commands/confirm-off.ts";
 import { describeDevices } from "../commands/describe-devices.ts";
 import { describe } from "../commands/describe.ts";
@@ -59,6 +60,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     }),
     bus.serve(service, "machine-define-check", (request) => definer.check(request)),
     bus.serve(service, "machine-wish", ({ vm, ...command }) => acceptCommand(components, vm, command)),
+    bus.serve(service, "machine-choose-images", (request) => chooseImages(components, request)),
     bus.serve(service, "machine-hold", (request) => changeHold(components, request)),
     bus.serve(service, "machine-hold-launcher", ({ vm, id }) => holdLauncher(components, vm, id)),
     bus.serve(service, "machine-release", (request) => answerRelease(components, request)),

@@ -1,0 +1,132 @@
+/** Looks at the image files of a VM that does not run. It changes nothing. */
+import { posix } from "node:path";
+import { QuorateError } from "@quorate/contracts";
+import { z } from "zod";
+import type { HostContext } from "../tools/host-context.ts";
+import { inHostMounts } from "../tools/host-mounts.ts";
+import { runTool, type ToolResult } from "../tools/run-tool.ts";
+
+export interface ImageFile {
+  readonly path: string;
+  readonly format: string;
+}
+
+export interface FileStatus {
+  /** By the clock of the file's server. */
+  readonly writtenAtS: number;
+  readonly owner: number;
+}
+
+const TIMEOUT_MS = 10_000;
+/** Reading this much in vain is cheaper than another process. */
+const LARGEST_GAP_BYTES = 16 * 2 ** 20;
+/** A mount of the host may have cached a time for a minute. Not every `stat` has the option. */
+const STAT_SCRIPT = `stat --cached=never / >/dev/null 2>&1 && set -- --cached=never "$@"; exec stat "$@"`;
+
+const HeaderSchema = z.object({
+  "backing-filename": z.string().optional(),
+});
+const ExtentsSchema = z.array(z.object({ start: z.number(), length: z.number(), depth: z.number() }));
+
+export class ImageFiles {
+  readonly #context: HostContext;
+  readonly #user: number;
+
+  /** `user` is the VM's. It may reach files that root does not, on an export with `root_squash`. */
+  constructor(context: HostContext, user: number) {
+    this.#context = inHostMounts(context);
+    this.#user = user;
+  }
+
+  /** The result lacks the paths that do not exist. */
+  async statusOf(paths: readonly string[]): Promise<Map<string, FileStatus>> {
+    if (paths.length === 0) return new Map();
+    const options = ["--dereference", String.raw`--printf=%.9Y %u %n\0`, "--"];
+    const { output } = await this.#run(["sh", "-c", STAT_SCRIPT, "stat", ...options, ...paths]);
+    return new Map(
+      [...output.matchAll(/(\S+) (\d+) ([^\0]+)\0/g)].map(([, time, owner, path = ""]) => [
+        path,
+        { writtenAtS: Number(time), owner: Number(owner) },
+      ]),
+    );
+  }
+
+  async filesIn(directory: string): Promise<string[]> {
+    const { output } = await this.#run(["find", "-H", directory, "-maxdepth", "1", "-type", "f", "-print0"]);
+    return output.split("\0").filter((path) => path !== "");
+  }
+
+  /** Returns the path of the backing file, or null if the file has none or is no qcow2. */
+  async backingFileOf(path: string): Promise<string | null> {
+    const { exitCode, output } = await this.#run([
+      "qemu-img",
+      "info",
+      "-U",
+      "--output=json",
+      "-f",
+      "qcow2",
+      path,
+    ]);
+    const name = exitCode === 0 ? HeaderSchema.parse(JSON.parse(output))["backing-filename"] : undefined;
+    return name === undefined ? null : posix.resolve(posix.dirname(path), name);
+  }
+
+  /**
+   * Whether a guest is known to read the same from `chain` without its first `depth` images. Only what those hold is
+   * compared, so an overlay that is empty or merged costs little.
+   */
+  async isSameWithout(chain: readonly ImageFile[], depth: number): Promise<boolean> {
+    const endMs = performance.now() + TIMEOUT_MS;
+    const [upper, lower] = [optionsOf(chain), optionsOf(chain.slice(depth))];
+    try {
+      const map = await this.#run([
+        "qemu-img",
+        "map",
+        "-U",
+        "--output=json",
+        `json:${JSON.stringify(upper)}`,
+      ]);
+      if (map.exitCode !== 0) return false;
+      const held = ExtentsSchema.parse(JSON.parse(map.output)).filter((extent) => extent.depth < depth);
+      for (const range of rangesOf(held)) {
+        const parts = [upper, lower].map(
+          (file) => `json:${JSON.stringify({ driver: "raw", ...range, file })}`,
+        );
+        const { exitCode } = await this.#run(["qemu-img", "compare", "-U", "-q", ...parts]);
+        if (exitCode !== 0 || performance.now() > endMs) return false;
+      }
+      return true;
+    } catch (error) {
+      if (error instanceof QuorateError) return false;
+      throw error;
+    }
+  }
+
+  /** Throws QuorateError if the storage does not answer. */
+  async #run(command: readonly string[]): Promise<ToolResult> {
+    const options = { timeoutMs: TIMEOUT_MS, outputLimitBytes: 2 ** 24, isLowPriority: true as const };
+    const asRoot = await runTool(this.#context, command, options);
+    if (!asRoot.errorOutput.includes("Permission denied")) return asRoot;
+    const user = ["setpriv", `--reuid=${this.#user}`, `--regid=${this.#user}`, "--clear-groups"];
+    const asUser = await runTool(this.#context, [...user, ...command], options);
+    return asUser.exitCode === 0 || asUser.output.length > asRoot.output.length ? asUser : asRoot;
+  }
+}
+
+/** Names the whole chain, so that qemu-img follows no header. */
+function optionsOf([image, ...below]: readonly ImageFile[]): object | null {
+  if (image === undefined) return null;
+  const backing = image.format === "qcow2" && { backing: optionsOf(below) };
+  return { driver: image.format, file: { driver: "file", filename: image.path }, ...backing };
+}
+
+function rangesOf(extents: z.infer<typeof ExtentsSchema>): { offset: number; size: number }[] {
+  const ranges: { offset: number; size: number }[] = [];
+  for (const { start, length } of extents) {
+    const last = ranges.at(-1);
+    if (last === undefined || start - last.offset - last.size > LARGEST_GAP_BYTES)
+      ranges.push({ offset: start, size: length });
+    else last.size = start + length - last.offset;
+  }
+  return ranges;
+}
