@@ -58,6 +58,7 @@ export { removedDevices } from "./definition/removed-devices.ts";
 export { runningTaps } from "./definition/running-nics.ts";
 export { runningChanges } from "./definition/running-changes.ts";
 export { hotpluggedDevices } from "./definition/hotplugged-devices.ts";
+export { migrationWarnings } from "./definition/migration-blockers.ts";
 export { liveObstacles } from "./definition/migration-obstacles.ts";
 export { needsSameProcessor, runningCpu, usesHostModel } from "./definition/guest-cpu.ts";
 export { dropPriority, toolEnvironment } from "./tools/run-tool.ts";

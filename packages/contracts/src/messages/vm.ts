@@ -210,6 +210,8 @@ export const VmReportSchema = z.object({
   hostCpuVms: z.array(VmIdSchema).optional(),
   /** The running VMs with a `host-model` CPU, grouped by the features that the host of their start has given them. */
   hostModels: z.array(z.object({ guestFlags: z.string(), vms: z.array(VmIdSchema) })).optional(),
+  /** The VMs here that libvirt would refuse to live-migrate. Released versions do not report them. */
+  migrationBlockers: z.array(z.object({ vm: VmIdSchema, why: z.string() })).optional(),
   /** The file systems here that are nearly full, and hold disks of running VMs or copies of replicated ones. */
   lowSpace: z.array(LowSpaceSchema).optional(),
   /** iSCSI portals that VMs here are connected to, but that neither their definitions nor the configuration name. */

@@ -348,6 +348,12 @@ export const VM_DECISIONS = {
     rule: "A new master continues a live migration that the source and the target report.",
     otherwise: "If either host had lost its lease meanwhile, the migration would have been cancelled.",
   },
+  VM_NOT_MIGRATABLE: {
+    weight: "important",
+    rule: "A VM stays where it is if libvirt would refuse its live migration, and its policy allows no restart.",
+    otherwise:
+      "Without the device or feature that is named it would have been live-migrated, and with `--move live-or-restart` it would have been restarted on another host.",
+  },
   VM_MOVE_FAILED: {
     weight: "important",
     rule: "If a live migration fails, the VM stays where it is.",

@@ -15,6 +15,7 @@ import { backupOf, drainWaitsForBackup } from "./backup-waits.ts";
 import { whyNotOptional } from "./balance/optional-moves.ts";
 import { hasFailedCopy, lacksCopy } from "./disk-copies.ts";
 import { disksInUse } from "./disk-holds.ts";
+import { whyNotMigratable } from "./migration-blockers.ts";
 import { endDrainPause, isDrainPaused } from "./migration-cancel.ts";
 import { restartHint, unlikeHosts, whyUnlike } from "./migration-cpu.ts";
 import { markOf } from "./move-marks.ts";
@@ -72,7 +73,7 @@ export function beginMoves(context: RelocatorContext): void {
       !(leaves && isMovablePaused(context, entry, newest.record))
     )
       continue;
-    const isLive = goesLive(entry, newest.record) && !restartsForProcessor(context, entry, newest, asked?.to);
+    const isLive = goesLive(entry, newest.record) && !mustRestart(context, entry, newest, asked?.to);
     if (isLive && waitsForSlot(context, entry, entry.state.owner)) continue;
     const target = asked?.to ?? targetOf(context, entry, newest, isLive);
     if (target === null || target === entry.state.owner) continue;
@@ -104,7 +105,7 @@ function refuseWhileDisarmed(context: RelocatorContext, entry: VmEntry, newest: 
   const isLive =
     isRestart !== true &&
     goesLive(entry, newest.record) &&
-    !(isIn(entry, "placed") && restartsForProcessor(context, entry, newest, to));
+    !(isIn(entry, "placed") && mustRestart(context, entry, newest, to));
   if (isLive && purpose === undefined) return;
   delete masterState.moves[entry.vm];
   const why = purpose === undefined ? "it would have to be restarted, and " : "";
@@ -145,16 +146,17 @@ export function beginMigration(
 }
 
 /**
- * Whether a VM that may be restarted has to be, because the requested host, or every host that could take it, has an
- * incompatible CPU. For a stopping host, `clearStoppingHosts` decides that.
+ * Whether a VM that may be restarted has to be: libvirt would not migrate it, or the requested host, or every host that
+ * could take it, has an incompatible CPU. For a stopping host, `clearStoppingHosts` decides that.
  */
-function restartsForProcessor(
+function mustRestart(
   context: RelocatorContext,
   entry: OwnedEntry,
   newest: StoredRecord,
   to: NodeId | undefined,
 ): boolean {
   if (newest.record.move !== "live-or-restart" || isLeaving(context, entry.state.owner)) return false;
+  if (whyNotMigratable(context, entry) !== null) return true;
   const unlike = unlikeHosts(context, entry);
   if (to !== undefined) return unlike.has(to);
   return unlike.size > 0 && targetOf(context, entry, newest, true) === null;
@@ -240,10 +242,12 @@ function whyNotMoved(
   if (lacksWatchdog(context, to, record)) return "that node lacks the watchdog that it needs";
   if (isTooOld(context.known, to, record))
     return "that node runs an older version, which cannot fence the VM's storage";
-  const unlike = goesLive(entry, record) ? whyUnlike(context, entry, to) : null;
-  if (unlike !== null && !restartsForProcessor(context, entry, newest, to))
-    return `${unlike} (${restartHint(entry)})`;
-  const vm = planVmOf(context, { ...entry, tries: [] }, newest, unlike !== null);
+  const notLive = goesLive(entry, record)
+    ? (whyNotMigratable(context, entry) ?? whyUnlike(context, entry, to))
+    : null;
+  if (notLive !== null && !mustRestart(context, entry, newest, to))
+    return `${notLive} (${restartHint(entry)})`;
+  const vm = planVmOf(context, { ...entry, tries: [] }, newest, notLive !== null);
   // An operator may override the groups, so they are left out of this check.
   const reason = planFor(context, [vm], nodes, { ...policy, together: [], apart: [] }).left.get(entry.vm);
   if (reason !== undefined) return reason.message.replace(/\.$/, "");

@@ -2,6 +2,7 @@
 import { hostsWithout, type NodeId, rulesOf, type VmId, type VmRecord } from "@quorate/contracts";
 import { runsOnLocalDisk } from "../placement.ts";
 import type { PlanPolicy, PlanVm } from "../planner/planner.ts";
+import { notMigratableReason, whyNotMigratable } from "./migration-blockers.ts";
 import { forLiveMigration, withProcessors } from "./migration-cpu.ts";
 import { candidateNodes, isFreeBut, lacksStorage, lacksWatchdog, planFor, planVmOf } from "./place.ts";
 import {
@@ -27,6 +28,11 @@ export function targetOf(
   newest: StoredRecord,
   isLive = goesLive(entry, newest.record),
 ): NodeId | null {
+  const refusal = isLive ? notMigratableReason(context, entry) : null;
+  if (refusal !== null) {
+    context.state.blocked[entry.vm] = refusal;
+    return null;
+  }
   const own = planVmOf(context, entry, newest, !isLive);
   const leaving = [isLive ? forLiveMigration(context, entry, own) : own, ...companionsOf(context, entry)];
   const nodes = candidateNodes(context).filter(({ node }) => node !== entry.state.owner);
@@ -72,8 +78,10 @@ function leavingWith(
       entry.state.owner === state.owner && entry.state.name !== "migrating" && wanted === "running";
     if (!leaves || entry.vm === vm || !isWanted(entry.vm)) return [];
     if (runsOnLocalDisk(newest.record) || unprotected !== undefined) return [];
+    const needsLive = (move ?? "live") === "live";
+    if (needsLive && whyNotMigratable(context, entry) !== null) return [];
     const companion = planVmOf(context, entry, newest);
-    return [(move ?? "live") === "live" ? forLiveMigration(context, entry, companion) : companion];
+    return [needsLive ? forLiveMigration(context, entry, companion) : companion];
   });
 }
 

@@ -1,5 +1,6 @@
 import { type LeavingVm, type NodeId, otherDomains, type VmId } from "@quorate/contracts";
 import { isReplicated } from "../master/disk-copies.ts";
+import { whyNotMigratable } from "../master/migration-blockers.ts";
 import { isMovablePaused, targetOf } from "../master/move-targets.ts";
 import { managedVms, newestRecord, reportOf } from "../master/queries.ts";
 import { isOwned, type RelocatorContext, type RelocatorState } from "../master/state.ts";
@@ -48,9 +49,14 @@ function leavesPaused(context: RelocatorContext, vm: VmId): boolean {
 }
 
 function wayOf(context: RelocatorContext, vm: VmId, node: NodeId): LeavingVm {
-  const state = context.masterState.table[vm]?.state.name;
-  if (state === "migrating") return { vm, how: "live", why: "" };
-  if (state === "restarting") return { vm, how: "restart", why: "Its policy moves it by a restart." };
+  const entry = context.masterState.table[vm];
+  if (entry?.state.name === "migrating") return { vm, how: "live", why: "" };
+  if (entry?.state.name === "restarting")
+    return {
+      vm,
+      how: "restart",
+      why: `${whyNotMigratable(context, entry) ?? "Its policy moves it by a restart"}.`,
+    };
   if (leavesPaused(context, vm)) return { vm, how: "paused", why: "It was paused outside Quorate." };
   const { code, message } = whyStays(context, vm, node);
   return { vm, how: code === "VM_WAITS_FOR_BACKUP" ? "after-backup" : "stop", why: message };

@@ -4,6 +4,7 @@ import { parseDomain } from "./parse-domain.ts";
 import { isHostLocalDisk } from "./read-disks.ts";
 import { child, children } from "./disk-layers.ts";
 import { nameOfDevice } from "./host-differences.ts";
+import { predictedBlockers } from "./migration-blockers.ts";
 import type { VmDefinition, VmDisk } from "../hypervisor/hypervisor.ts";
 
 export interface LiveObstacle {
@@ -26,6 +27,7 @@ export function liveObstacles(live: string, parsed: VmDefinition): LiveObstacle[
       why,
       hint: `Detach the device (virsh detach-device), or ${restart}`,
     })),
+    ...predictedBlockers(domain).map((why) => ({ why, hint: `Restart it: ${restart}` })),
   ];
 }
 

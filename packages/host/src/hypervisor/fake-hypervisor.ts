@@ -12,12 +12,15 @@ import type {
   Hypervisor,
   KnownDomain,
   LiveVm,
+  MigrationBlockers,
   ManagedVms,
   VmEnd,
   VmState,
   MigrationTarget,
   ObservedVm,
 } from "./hypervisor.ts";
+import { libvirtBlockers } from "../definition/migration-blockers.ts";
+import { parseLibvirtXml } from "../definition/xml-elements.ts";
 import { restoreDisks } from "../storage/kinds.ts";
 
 interface Guest {
@@ -207,6 +210,14 @@ class FakeHypervisor implements Hypervisor {
   async signOfBackup(): Promise<string | null> {
     this.#assertAvailable();
     return null;
+  }
+
+  async migrationBlockers(vms: readonly LiveVm[]): Promise<Map<string, MigrationBlockers>> {
+    const blockersOf = (xml: string) => ({
+      reasons: libvirtBlockers(parseLibvirtXml(xml)),
+      mayChange: false,
+    });
+    return new Map(vms.map(({ name, xml }) => [name, blockersOf(xml)]));
   }
 
   async setClock(): Promise<string | null> {

@@ -125,6 +125,13 @@ export interface LiveVm {
   readonly xml: string;
 }
 
+export interface MigrationBlockers {
+  /** Each is a clause, or QEMU's own words. There are none if the VM can be live-migrated. */
+  readonly reasons: readonly string[];
+  /** The reasons can change while the VM's live XML stays the same. */
+  readonly mayChange: boolean;
+}
+
 export interface HostCapacity {
   readonly memoryMib: number;
   readonly vcpus: number;
@@ -255,6 +262,8 @@ export interface Hypervisor {
   pingAgent(name: string): Promise<string | null>;
   /** Returns what shows that the VM is being backed up, or null if nothing does. */
   signOfBackup(name: string): Promise<string | null>;
+  /** Asks for these managed VMs why libvirt would refuse to live-migrate them. Omits those that give no answer. It changes their `liveStamp`. */
+  migrationBlockers(vms: readonly LiveVm[]): Promise<Map<string, MigrationBlockers>>;
   /** Sets the guest's clock through its agent. Returns why that is not possible, or null. */
   setClock(name: string): Promise<string | null>;
   /**

@@ -11,6 +11,7 @@ import type { HostContext } from "../tools/host-context.ts";
 import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
 import { DomainEvents } from "./domain-events.ts";
 import { domainJobsCommand, type DomainJobs, type DomainProcess, parseDomainJobs } from "./domain-states.ts";
+import { queryBlockers } from "./blocker-query.ts";
 import { withFullDisks } from "./full-disks.ts";
 import { LINK_DIRECTORY } from "./held-ports.ts";
 import type { HostResources } from "./host-resources.ts";
@@ -22,6 +23,7 @@ import type {
   Hypervisor,
   KnownDomain,
   LiveVm,
+  MigrationBlockers,
   ManagedVms,
   VmEnd,
   MemoryDestination,
@@ -354,6 +356,10 @@ class RealHypervisor implements Hypervisor {
 
   signOfBackup(name: string): Promise<string | null> {
     return signOfBackup((command) => this.#libvirt.runOnActive(name, command));
+  }
+
+  migrationBlockers(vms: readonly LiveVm[]): Promise<Map<string, MigrationBlockers>> {
+    return queryBlockers((line) => this.#libvirt.virsh([line]), vms);
   }
 
   setClock(name: string): Promise<string | null> {

@@ -1,5 +1,6 @@
 import { mentioning } from "@quorate/testing";
 import { expect, it } from "vitest";
+import { migrationWarnings } from "../../src/definition/migration-blockers.ts";
 import { liveObstacles, needsSameProcessor, readDefinition } from "../../src/index.ts";
 import { definitionOf } from "../hypervisor/hypervisor-suite.ts";
 
@@ -36,6 +37,27 @@ it.each([
   ["<filesystem type='mount'/>", ["directory"], "quorate vm define --domain a"],
 ])("names the obstacle and its remedy: %s", (devices, why, hint) => {
   expect(obstaclesOf(devices)).toEqual([[mentioning(...why), expect.stringContaining(hint)]]);
+});
+
+const INVTSC = "<cpu><model>EPYC</model><feature policy='require' name='invtsc'/></cpu>";
+
+it.each([
+  [INVTSC, "", "invtsc"],
+  [`${INVTSC}<clock><timer name='tsc' frequency='2000000000'/></clock>`, "", null],
+  [INVTSC.replace("require", "disable"), "", null],
+  ["<cpu mode='host-passthrough' migratable='off'/>", "", "migratable='off'"],
+  ["<cpu mode='host-passthrough' migratable='on'/>", "", null],
+  ["<features><hyperv mode='passthrough'/></features>", "", "hyperv"],
+  ["", "<video><model type='virtio'><acceleration accel3d='yes'/></model></video>", "3D"],
+  ["", network.replace("<source", "<driver type='vmdk'/><source"), "vmdk"],
+])("a definition and an adoption foresee what blocks a live migration: %s%s", (setting, devices, word) => {
+  const xml = definitionOf("a", 1, devices)
+    .replace("type='qemu'", "type='kvm'")
+    .replace(/<features>.*<\/features>/, "")
+    .replace("<devices>", `${setting}<devices>`);
+  const expected = word === null ? [] : [expect.stringContaining(word)];
+  expect(migrationWarnings(xml)).toEqual(expected);
+  expect(liveObstacles(xml, readDefinition(xml, "a", [])).map(({ why }) => why)).toEqual(expected);
 });
 
 it("a guest with a passed-through host CPU needs the same CPU on the target", () => {

@@ -256,6 +256,24 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
     expect(await hypervisor.setClock("a")).toContain("no guest agent");
   });
 
+  it("tell what blocks a live migration, also after a hot-plug", async () => {
+    const { hypervisor } = world;
+    const blockers = async () =>
+      Object.fromEntries(await hypervisor.migrationBlockers(await hypervisor.live(["a"])));
+    await shell(
+      "mkdir -m 777 /run/fixed; qemu-img create -f vmdk /run/fixed/disk 1M; chmod 666 /run/fixed/disk",
+    );
+    await hypervisor.start("a", prepared("a", 1));
+    expect(await blockers()).toEqual({ a: { reasons: [], mayChange: false } });
+    const live = await hypervisor.live(["a"]);
+    await blockers();
+    expect(await hypervisor.live(["a"])).toEqual(live);
+    await shell("virsh attach-disk a /run/fixed/disk vdb --subdriver vmdk");
+    expect(await blockers()).toEqual({ a: { reasons: [expect.stringContaining("vmdk")], mayChange: true } });
+    await hypervisor.destroy("a");
+    expect(await hypervisor.migrationBlockers(live)).toEqual(new Map());
+  });
+
   it("tell a pause that is stuck from one that is complete", async () => {
     const { hypervisor } = world;
     await shell("mkdir -m 777 /run/stuck; truncate -s 1M /run/stuck/disk; chmod 666 /run/stuck/disk");

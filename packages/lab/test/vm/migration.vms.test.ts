@@ -193,6 +193,20 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
     await succeeds(from, "node", "drain", String(from), "--for", "1h");
     expect((await busy()).node).toBe(third);
   });
+
+  it("is not begun for a VM that only its QEMU knows to be fixed to its host", async () => {
+    const { from, to } = await hosts();
+    const xml = `<domain type='qemu' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>
+      <name>fixed</name><memory unit='MiB'>16</memory><os><type arch='x86_64' machine='pc'>hvm</type></os>
+      <qemu:commandline><qemu:arg value='-device'/><qemu:arg value='nvme,serial=1,addr=9'/></qemu:commandline>
+    </domain>`;
+    await product.shell(from, `cat > /tmp/fixed.xml <<"END"\n${xml}\nEND`);
+    await succeeds(from, "vm", "define", "/tmp/fixed.xml", "--node", String(from));
+    const refusal = async () => (await product.quorate(from, "vm", "move", "fixed", String(to))).stderr;
+    await expect
+      .poll(refusal, POLL)
+      .toMatch(/libvirt would refuse to migrate fixed: .*nvme.*live-or-restart/);
+  });
 });
 
 async function succeeds(host: number, ...args: string[]): Promise<string> {

@@ -187,6 +187,7 @@ const OBSTACLES = codes(
   "VM_ENDED_HARD",
   "VM_RESTART_HELD",
   "VM_NO_ROOM",
+  "VM_NOT_MIGRATABLE",
   "VM_FAILED",
   "VM_MOVE_FAILED",
 );

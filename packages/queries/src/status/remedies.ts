@@ -221,6 +221,10 @@ const ROWS = [
     codes: ["VM_STORAGE_FULL"],
     remedy: "Free space on that storage, or enlarge it. The guest then continues by itself.",
   },
+  {
+    codes: ["VM_NOT_MIGRATABLE"],
+    remedy: "Remove what is named, or run `quorate vm policy NAME --move live-or-restart`.",
+  },
   { codes: ["VM_MOVE_WAITS"], remedy: "Wait, or move it with `quorate vm move`." },
   {
     codes: ["VM_FAILED"],

@@ -4,6 +4,7 @@ import { waitsUntil } from "@quorate/core-step";
 import { runsOnLocalDisk, runningSize } from "../../placement.ts";
 import { Layout, type Resident } from "../../planner/layout.ts";
 import { backupOf } from "../backup-waits.ts";
+import { whyNotMigratable } from "../migration-blockers.ts";
 import { forLiveMigration, whyUnlike } from "../migration-cpu.ts";
 import { isMovable } from "../move-targets.ts";
 import { candidateNodes, fixedVms, lacksStorage, planFor, planVmOf } from "../place.ts";
@@ -76,7 +77,8 @@ export function whyStays(context: RelocatorContext, entry: OwnedEntry, record: V
   if (instance?.backup !== undefined) return backupOf(context, entry);
   if ((instance?.health?.state ?? "ready") !== "ready") return "its guest is not ready";
   if (lacksStorage(context, owner, record)) return "its host does not reach its storage";
-  return entry.moveBroken || waitsUntil(context, entry.retryAtUs) ? "its last move has just failed" : null;
+  if (entry.moveBroken || waitsUntil(context, entry.retryAtUs)) return "its last move has just failed";
+  return whyNotMigratable(context, entry);
 }
 
 /** Checks a requested optional move again, because the cluster may have changed since it was planned. */

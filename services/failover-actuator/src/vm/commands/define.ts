@@ -1,7 +1,7 @@
 import { type DefinitionChange, type DesiredVm, type FirmwareContent, printable } from "@quorate/contracts";
 import { coalesced, poll, serialQueue } from "@quorate/contracts/jobs";
 import { desiredOf } from "@quorate/core-vm";
-import { type Hypervisor, ownUserWarnings } from "@quorate/host";
+import { type Hypervisor, migrationWarnings, ownUserWarnings } from "@quorate/host";
 import { refuseRejected } from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { refuseClash, refuseRival } from "./clashes.ts";
@@ -206,7 +206,12 @@ function answerFor(
   { xml, parsed, warnings: ofStorage }: Pick<Staged, "xml" | "parsed" | "warnings">,
   doubts: string[] = [],
 ) {
-  const warnings = [...doubts, ...ofStorage.map(printable), ...ownUserWarnings(xml)];
+  const warnings = [
+    ...doubts,
+    ...ofStorage.map(printable),
+    ...ownUserWarnings(xml),
+    ...migrationWarnings(xml),
+  ];
   return {
     vm: parsed.name,
     obstacles: [...parsed.obstacles],

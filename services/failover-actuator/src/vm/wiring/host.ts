@@ -13,6 +13,7 @@ import { Definitions } from "../inventory/definitions.ts";
 import { isActive } from "../inventory/record-reconciler.ts";
 import type { RecordStore } from "../inventory/record-store.ts";
 import { Replicas } from "../inventory/replicas.ts";
+import { Blockers } from "../migration/blockers.ts";
 import { Migrations } from "../migration/migrations.ts";
 import { Processors } from "../migration/processors.ts";
 import { MigrationTunnels } from "../migration/tunnel.ts";
@@ -37,6 +38,7 @@ export interface HostParts {
   readonly devices: PowerDevices;
   readonly tunnels: MigrationTunnels;
   readonly processors: Processors;
+  readonly blockers: Blockers;
   readonly migrations: Migrations;
 }
 
@@ -136,6 +138,9 @@ export function createHostParts(
     devices,
     tunnels,
     processors,
+    blockers: new Blockers(hypervisor, (error) =>
+      logFailure(error, "what blocks live migrations is not known"),
+    ),
     migrations,
   };
 }

@@ -143,7 +143,7 @@ function createStepDeps(
 function reportCompleter(
   runDir: string,
   areRecordsLost: boolean,
-  { processors, storage, ruleset }: HostParts,
+  { processors, blockers, storage, ruleset }: HostParts,
   later: () => Later,
 ): (whole: VmReport) => VmReport {
   const upgrade = new UpgradeWatch();
@@ -156,6 +156,7 @@ function reportCompleter(
     // `sequence` must stay the last key, so that receivers can recognise a repeated report and parse it only once.
     return {
       ...processors.reported(report),
+      ...blockers.reported(report),
       ...(areRecordsLost ? { recordsLost: true } : {}),
       ...portals.reported,
       ...space.reported,
