@@ -173,6 +173,16 @@ const ROWS = [
     codes: ["VM_DOMAIN_OUTDATED"],
     remedy: "Remove the cause that is named. It is tried again automatically.",
   },
+  {
+    codes: ["VM_GATE_MISSING"],
+    remedy:
+      "Find what flushed the ruleset. This ends after a day, or with `systemctl restart quorate` on that host.",
+  },
+  {
+    codes: ["VM_NOT_FENCED"],
+    remedy:
+      "Check the guest's file systems, or restore its disks. This ends after a day, or with `systemctl restart quorate` on that host.",
+  },
   { codes: ["VM_NIC_DETACHED"], remedy: "If that was not intended, live-migrate the VM, or restart it." },
   { codes: ["PORTAL_UNNAMED"], remedy: "Name the portal under `machines.storage`." },
   { codes: ["BRIDGE_FILTERED"], remedy: "Let the firewall accept the bridge's traffic." },
