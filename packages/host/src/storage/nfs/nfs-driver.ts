@@ -139,11 +139,11 @@ class NfsDriver implements StorageDriver {
   }
 
   async confine(vm: StorageVm): Promise<void> {
-    if (this.#attachments.get(vm.number) !== undefined) {
-      // The guest need not wait for this. After a failure, the VM's next resume, migration or start repeats it.
-      ungroupImages(this.#shell, vm).catch(() => undefined);
-      return confine(this.#shell, vm);
-    }
+    // The guest need not wait for the images' group. After a failure, its next resume, migration or start repeats that.
+    if (this.#attachments.get(vm.number) !== undefined)
+      return confine(this.#shell, vm).finally(
+        () => void ungroupImages(this.#shell, vm).catch(() => undefined),
+      );
     if (exportsOf(vm.marks).length === 0) return;
     // An older version, or libvirt alone, has started this instance.
     throw new QuorateError(
