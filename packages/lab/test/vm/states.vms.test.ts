@@ -127,10 +127,8 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
     const before = await named();
     await writePort("0x505 1");
     await expect.poll(named, POLL).toBeGreaterThan(before);
-    await product.shell(2, `quorate vm stop '${TINY}'`);
     // It has no guest that could shut down.
-    const destroyed = () => product.shell(2, `virsh destroy '${TINY}' || true`).then(() => lineOf(TINY));
-    await expect.poll(destroyed, POLL).toMatchObject({ state: "stopped" });
+    await product.shell(2, `quorate vm stop --force '${TINY}'`);
   });
 
   it("are started again after a panic that ends them, and stay degraded when that repeats", async () => {
