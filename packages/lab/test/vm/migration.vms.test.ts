@@ -50,6 +50,7 @@ const VmListSchema = z.object({
 });
 
 let product: ProductLab;
+let drained: number | undefined;
 
 /** With encryption, QEMU talks only to the relay on loopback. */
 const peersOfQemu = (node: number) =>
@@ -191,11 +192,12 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
     // Until libvirt has answered there, the kernel's flag is the reason.
     await expect.poll(async () => (await move(from, to)).stderr, POLL).toContain("features pks");
     await succeeds(from, "node", "drain", String(from), "--for", "1h");
+    drained = from;
     expect((await busy()).node).toBe(third);
   });
 
   it("is not begun for a VM that only its QEMU knows to be fixed to its host", async () => {
-    const { from, to } = await hosts();
+    const [from = 0, to = 0] = product.ids.filter((id) => id !== drained);
     const xml = `<domain type='qemu' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>
       <name>fixed</name><memory unit='MiB'>16</memory><os><type arch='x86_64' machine='pc'>hvm</type></os>
       <qemu:commandline><qemu:arg value='-device'/><qemu:arg value='nvme,serial=1,addr=9'/></qemu:commandline>

@@ -186,6 +186,25 @@ describe("a VM with a hot-plugged device", () => {
     expect(plan.leaving).toMatchObject([{ vm: "vm1", how: "stop" }]);
   });
 
+  it("is not promised a live migration that libvirt would refuse", async () => {
+    const config = configFor([2, 4]);
+    const [two, four] = [await site.host(2, config), await site.host(4, config)];
+    for (const host of [two, four]) host.publishQuorum({ members: [2, 4], leader: 4 });
+    const cpu = "<cpu><model>EPYC</model><feature policy='require' name='invtsc'/></cpu>";
+    const defined = await two.define(
+      "vm1",
+      1,
+      definitionOf("vm1", 1).replace("<devices>", `${cpu}<devices>`),
+    );
+    expect(defined).toMatchObject({ warnings: [expect.stringContaining("invtsc")] });
+    await until(
+      "the master knows",
+      () => four.components.vmLoop.cluster.reports[2]?.migrationBlockers !== undefined,
+    );
+    const plan = await four.bus.request("failover-actuator", "machine-plan-drain", 4, { node: 2 }, 20_000);
+    expect(plan.leaving).toEqual([{ vm: "vm1", how: "stop", why: expect.stringContaining("invtsc") }]);
+  });
+
   it("gets a new disk's storage gated, and its record lists the disk as one that a restart loses", async () => {
     const host = await running();
     const other = { address: "10.99.0.7", port: 10_809 };
