@@ -1,4 +1,5 @@
 /** Formats `quorate status`: the verdict, then the problems with their remedies, then a few lines on the cluster. */
+import { someNames } from "../rules/rule-rows.ts";
 import { clusterRouteText, type HostNames, printable, type ReceivedReason } from "@quorate/contracts";
 import {
   groupByCause,
@@ -235,7 +236,7 @@ function vmsText({ machines }: Status): string | null {
     fencingNotes.flatMap(({ vm, isUnconfined }) => (isUnconfined === true ? vm : [])),
   );
   const counts: [number, string][] = [
-    [stopping.length, "not stopped yet"],
+    [stopping.length, `not stopped yet (${someNames(stopping.map(({ vm }) => vm))})`],
     [notRelocatable.length, "would not fail over at once"],
     [unconfined.size, "not confined"],
   ];
