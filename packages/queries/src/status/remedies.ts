@@ -216,6 +216,7 @@ const ROWS = [
       "Bring the host back. Or switch its power off, and only then run `quorate node confirm-off NODE`.",
   },
   { codes: ["VM_WAITS_FOR_DEVICE", "VM_WAITS_FOR_RESET"], remedy: "Wait, or fix the error shown." },
+  { codes: ["VM_DISK_IN_DOUBT"], remedy: "Choose the image with one of the two commands in the message." },
   { codes: ["VM_LOCAL_STORAGE"], remedy: "Bring that host back." },
   {
     codes: ["VM_NO_CURRENT_COPY"],
