@@ -73,6 +73,16 @@ describe("a host whose disk takes no writes", () => {
     expect(reported(host)).toEqual(KEPT);
   });
 
+  it.each([{ diskDoubts: { definition: "a", disks: [] } }, { overlayDirectories: ["/overlays"] }])(
+    "keeps a VM if only it knows %j",
+    (change) => {
+      const host = withFullDisk();
+      host.input({ kind: "define", record: { ...recordAt(OURS), ...change } });
+      end(host);
+      expect(reported(host)).toEqual(KEPT);
+    },
+  );
+
   it("keeps a VM that is to stay off after its guest's shutdown, until it is started", () => {
     const host = withFullDisk();
     const rules = [{ vm: "a", onShutdown: "stay-off" as const }];

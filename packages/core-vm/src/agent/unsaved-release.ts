@@ -1,5 +1,5 @@
 /** Lets a VM start elsewhere although this host's disk does not take the release of its placement (ADR 108). */
-import type { VmRecord } from "@quorate/contracts";
+import { isSameJson, type VmRecord } from "@quorate/contracts";
 import { hasFailed, waitsUntil } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
 import type { VmFacts } from "./facts.ts";
@@ -25,6 +25,9 @@ function isSaveStuck(context: VmContext): boolean {
 function hasUnsavedChange({ state }: VmContext, record: VmRecord, saved: VmRecord): boolean {
   // The guest may have written to images that the saved definition lacks.
   if (record.definition !== saved.definition) return true;
+  // The check for stale images (ADR 109) goes by these.
+  if (record.diskDoubts !== undefined && !isSameJson(record.diskDoubts, saved.diskDoubts)) return true;
+  if (!isSameJson(record.overlayDirectories ?? [], saved.overlayDirectories ?? [])) return true;
   // The next incarnation would open the gates without a lease.
   if (saved.unprotected !== undefined) return true;
   if (record.onlyByTool === true) return true;
