@@ -20,6 +20,7 @@ interface Directories {
 }
 
 const PAGE_KIB = 4;
+const DAEMON_PID_FILE = "driver.pid";
 
 const readOrEmpty = (path: string) => readFile(path, "utf8").catch(() => "");
 
@@ -51,20 +52,20 @@ function zfsCacheKib(arcstats: string): number {
 async function domainMemory(context: HostContext, proc: string, pidFiles: string) {
   const names = new Map<string, string>();
   for (const file of await readdir(pidFiles).catch(() => [])) {
-    const pid = file.endsWith(".pid") ? (await readOrEmpty(join(pidFiles, file))).trim() : "";
+    const pid =
+      file.endsWith(".pid") && file !== DAEMON_PID_FILE
+        ? (await readOrEmpty(join(pidFiles, file))).trim()
+        : "";
     if (/^\d+$/.test(pid)) names.set(join(proc, pid, "status"), basename(file, ".pid"));
   }
   const domains = new Map<string, number>();
   if (names.size === 0) return domains;
   // Another process reads the files, because a reader may be left to free the memory of a QEMU that ends meanwhile.
-  const grep = ["grep", "-sEH", "^(Name|RssAnon|RssShmem):", ...names.keys()];
+  const grep = ["grep", "-sEH", "^(RssAnon|RssShmem):", ...names.keys()];
   const { output } = await runTool(context, grep, { isLowPriority: true });
-  for (const [, path = "", field, value = ""] of output.matchAll(/^(.+\/status):(\w+):\s+(\S+)/gm)) {
+  for (const [, path = "", kib] of output.matchAll(/^(.+\/status):\w+:\s+(\d+)/gm)) {
     const name = names.get(path) ?? "";
-    const mib = domains.get(name);
-    // The daemon's own pid file is in the same directory.
-    if (field === "Name" && value.startsWith("qemu")) domains.set(name, 0);
-    else if (mib !== undefined) domains.set(name, mib + Number(value) / 1024);
+    domains.set(name, (domains.get(name) ?? 0) + Number(kib) / 1024);
   }
   return domains;
 }

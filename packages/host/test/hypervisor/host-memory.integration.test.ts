@@ -30,9 +30,16 @@ it("counts neither caches nor hugepages as used, and finds the share of each QEM
     "sys/kernel/mm/ksm/pages_sharing": "2560\n",
     ...{ "run/my vm.pid": "10", "proc/10/status": status("qemu-system-x86") },
     ...{ "run/driver.pid": "11", "proc/11/status": status("libvirtd") },
+    ...{ "run/old.pid": "13", "proc/13/status": status("kvm") },
     "run/ended.pid": "12",
   });
-  expect(use).toEqual({ usedMib: 4000 - 1000 - 500 + 10, domains: new Map([["my vm", 150]]) });
+  expect(use).toEqual({
+    usedMib: 4000 - 1000 - 500 + 10,
+    domains: new Map([
+      ["my vm", 150],
+      ["old", 150],
+    ]),
+  });
 });
 
 it("knows nothing in a container that lacks the host's /proc", async () => {
