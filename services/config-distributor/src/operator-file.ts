@@ -52,11 +52,14 @@ export class OperatorFile {
 
   /** Takes away the rights of users other than the file's owner and group. An editor or `cp` may have granted them. */
   restrict(): void {
-    try {
-      const stats = statSync(this.path);
-      if (stats.isFile() && (stats.mode & 0o007) !== 0) chmodSync(this.path, stats.mode & 0o7770);
-    } catch {
-      // The file is missing, or on a read-only file system.
+    // `quorate up` keeps the file that it has replaced.
+    for (const path of [this.path, `${this.path}.before-up`]) {
+      try {
+        const stats = statSync(path);
+        if (stats.isFile() && (stats.mode & 0o007) !== 0) chmodSync(path, stats.mode & 0o7770);
+      } catch {
+        // The file is missing, or on a read-only file system.
+      }
     }
   }
 

@@ -60,6 +60,7 @@ describe("a new master", () => {
       // The operator's file is updated, and keeps its mode and comments.
       await until("the operator's file", () => node.file() === node.running());
       expect(statSync(node.configFile).mode & 0o777).toBe(0o640);
+      expect(statSync(`${node.configFile}.before-up`).mode & 0o777).toBe(0o640);
       expect(node.file()).toContain("# the original's\n");
     }
     await until("events of the master", () => cluster.node(2).eventTypes().includes("priority_swapped"));
@@ -315,12 +316,14 @@ describe("the operator's file", () => {
   it("is offered as the next version if it was edited, and is updated once that is applied", async () => {
     const node = cluster.node(8);
     const wanted = withPrio(ORIGINAL, 2, 77);
+    writeFileSync(`${node.configFile}.before-up`, ORIGINAL, { mode: 0o644 });
     // The file is replaced by a rename, as editors do.
     writeFileSync(`${node.configFile}.new`, wanted, { mode: 0o644 });
     renameSync(`${node.configFile}.new`, node.configFile);
     await until("noticed", () => node.eventTypes().includes("file_differs"));
     // Other users must not read the configuration.
     expect(statSync(node.configFile).mode & 0o777).toBe(0o640);
+    expect(statSync(`${node.configFile}.before-up`).mode & 0o777).toBe(0o640);
     const { fileNote, committed } = await node.status();
     expect(fileNote).toMatchObject({ code: "FILE_OFFERED" });
     expect(fileNote?.message).toContain(`quorate config apply ${node.configFile}`);
