@@ -48,6 +48,8 @@ class Cluster {
   /** The versions that this node lacks, and those that no node has. */
   missed: (version: number) => boolean = () => false;
   pruned: (version: number) => boolean = () => false;
+  /** The host and path of the files that are applied next. */
+  place = "a:/root/cluster.conf";
 
   get text(): string {
     return this.entries.at(-1)?.text ?? "";
@@ -69,7 +71,14 @@ class Cluster {
       kept.filter(({ ref }) => !this.missed(ref.version)),
       kept,
     );
-    const plan = planReplacement({ kind, file: read(text), running: read(this.text), history, wallMs: NOW });
+    const plan = planReplacement({
+      kind,
+      file: read(text),
+      place: this.place,
+      running: read(this.text),
+      history,
+      wallMs: NOW,
+    });
     return { ...plan, lines: plan.changes.map(changeText) };
   }
 
@@ -80,6 +89,7 @@ class Cluster {
     const { config } = read(text);
     this.commit("operator_apply", () => document, {
       fileVersion: config.configVersion,
+      filePlace: this.place,
       filePriorities: prioritiesText(config),
     });
     return lines;
@@ -153,6 +163,17 @@ describe("an older copy", () => {
     expect(cluster.plan(FIRST).conflicts).toEqual([mentioning("shutdown_grace")]);
   });
 
+  it("is refused although a colleague's copy of the same version was applied after the command", () => {
+    const cluster = new Cluster();
+    cluster.commit("operator_set", grace);
+    cluster.apply(edited(FIRST, grace, bandwidth()));
+    cluster.place = "a:/home/other/cluster.conf";
+    expect(cluster.plan(FIRST)).toMatchObject({
+      conflicts: [mentioning("shutdown_grace", "version 2")],
+      lines: expect.arrayContaining([mentioning("migration_bandwidth", "version 3")]),
+    });
+  });
+
   it("does not undo `node remove`, which applies a file too", () => {
     const cluster = new Cluster();
     cluster.commit("operator_apply", (document) => removeNode(document, 8), {
@@ -216,7 +237,7 @@ describe.each([
     expect(cluster.apply(inGit)).toHaveLength(2);
   });
 
-  it("needs only its last apply of a pruned history", () => {
+  it.each(["the same", "a new"])("needs only its last apply of a pruned history, from %s path", (path) => {
     const cluster = new Cluster();
     cluster.apply(inGit);
     cluster.failOverTo(2);
@@ -225,6 +246,7 @@ describe.each([
     cluster.commit("operator_set", grace);
     cluster.commit("READMISSION", (document) => document);
     cluster.pruned = (version) => version !== 4 && version !== 7;
+    if (path === "a new") cluster.place = "b:/tmp/clone/cluster.conf";
     expect(cluster.plan(edited(inGit, bandwidth(5))).conflicts).toEqual([mentioning("shutdown_grace")]);
     expect(cluster.apply(edited(inGit, grace, bandwidth(5)))).toEqual([mentioning("200 -> 5")]);
   });

@@ -1,6 +1,6 @@
 /** `quorate config apply`, and what it shares with `config restore`: both replace the whole configuration. */
 import { existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { type ClusterConfig, QuorateError, type Reason } from "@quorate/contracts";
 import { encodeText } from "@quorate/corosync-conf";
 import {
@@ -29,6 +29,8 @@ interface Source {
   readonly kind: "apply" | "restore";
   /** What a refusal calls it. */
   readonly name: string;
+  /** The host and path of an applied file. */
+  readonly place?: string;
   readonly reason: Reason;
   /** Returns it with the tokens and keys that it may have. */
   readonly replace: (running: Configuration) => Replacement;
@@ -44,7 +46,12 @@ export async function applyFile(
   output.keep(warnings);
   refuseDangerous(config, file);
   // These let the next apply of the same file tell what it has seen.
-  const facts = { fileVersion: config.configVersion, filePriorities: prioritiesText(config) };
+  const place = `${issuer().host}:${resolve(file)}`;
+  const facts = {
+    fileVersion: config.configVersion,
+    filePlace: place,
+    filePriorities: prioritiesText(config),
+  };
   const message = `The operator applied ${file}.`;
   const reason: Reason = {
     code: "operator_apply",
@@ -56,7 +63,11 @@ export async function applyFile(
     const applied = applicable({ config, document }, running);
     return { document: applied.document, warnings: [...warnings, ...applied.warnings] };
   };
-  const result = await replaceConfiguration(options, { kind: "apply", name: file, reason, replace }, output);
+  const result = await replaceConfiguration(
+    options,
+    { kind: "apply", name: file, place, reason, replace },
+    output,
+  );
   if (options.dryRun !== true && result.json.warnings.length > warnings.length)
     await refreshOperatorFile(options, file, document.text);
   return result;
@@ -67,7 +78,7 @@ export async function applyFile(
  * A version that is stored later still makes the master refuse the proposal.
  */
 export async function replaceConfiguration(options: ReplaceOptions, source: Source, output: NamingOutput) {
-  const { kind, name, reason, replace } = source;
+  const { kind, name, place, reason, replace } = source;
   const history = await withBus(options, (bus, where) => revisionHistory(bus, where));
   let plan!: Plan;
   const { json, text } = await propose(
@@ -77,7 +88,7 @@ export async function replaceConfiguration(options: ReplaceOptions, source: Sour
       const running = parseConfiguration(current.text, "running.conf");
       const { document, warnings } = replace(running);
       const file = parseConfiguration(document.text, "the changed configuration");
-      const planned = planReplacement({ kind, file, running, history, wallMs: Date.now() });
+      const planned = planReplacement({ kind, file, place, running, history, wallMs: Date.now() });
       plan = { ...planned, warnings: [...warnings, ...planned.warnings] };
       output.keep(plan.changes.map(({ path, from, to }) => changeText({ path, from, to })));
       if (options.force !== true) refuseConflicts(plan, name);

@@ -21,6 +21,8 @@ export interface PlanInput {
   readonly kind: "apply" | "restore";
   /** The file or the earlier version, with the tokens and keys that it may have. */
   readonly file: Configuration;
+  /** The host and path of an applied file. */
+  readonly place?: string | undefined;
   readonly running: Configuration;
   readonly history: RevisionHistory;
   readonly wallMs: number;
@@ -28,14 +30,16 @@ export interface PlanInput {
 
 export function planReplacement(input: PlanInput): Plan {
   const { kind, file, running, history, wallMs } = input;
-  const { copiedAt, lastApply } = ageOf(input);
+  const { copiedAt, lastApply, lastOwnApply } = ageOf(input);
   const steps = stepsSince(copiedAt, history, running);
   const kept = withDrainsAndDisarm(file, running.config, wallMs);
   const swapped = withSwappedPriorities({ ...file, ...kept }, running.config, steps, lastApply);
   const { document } = parseConfiguration(swapped.document.text, "the changed configuration");
   const priorities = new Set(running.config.nodes.map(({ id }) => prioPath(id)));
-  const known = kind === "apply" ? lastApply?.version : nextChange(steps);
-  const later = steps.filter(({ version }) => version > (known ?? copiedAt));
+  const known = kind === "apply" ? lastOwnApply?.version : nextChange(steps);
+  const later = steps
+    .filter(({ version }) => version > (known ?? copiedAt))
+    .flatMap((step) => (step.version > (lastApply?.version ?? 0) ? step : rememberedPart(step)));
   const conflicts: string[] = [];
   const changes = changesBetween(settingsOf(running.document), settingsOf(document)).map((change) => {
     const step = later.find((each) =>
@@ -52,18 +56,32 @@ export function planReplacement(input: PlanInput): Plan {
   return { document, warnings: [...kept.warnings, ...swapped.warnings], changes, conflicts };
 }
 
-/**
- * A file is a copy of the version that it names. One that is kept in git always names the same, so it also knows all
- * that was stored before it was last applied.
- */
-function ageOf({ kind, file, running, history }: PlanInput): { copiedAt: number; lastApply?: Origin } {
+interface Age {
+  readonly copiedAt: number;
+  /** The last apply of a file that names the same version. That may be a colleague's copy, or another clone in git. */
+  readonly lastApply: Origin | undefined;
+  /** The last of those from the same host and path. The file knows all that was stored before it. */
+  readonly lastOwnApply: Origin | undefined;
+}
+
+/** A file is a copy of the version that it names, and one that is kept in git always names the same. */
+function ageOf({ kind, file, place, running, history }: PlanInput): Age {
   const named = file.config.configVersion;
-  const applies = [...history.reasons].filter(([, { facts }]) => facts?.["fileVersion"] === named);
-  const [last] = kind === "apply" ? applies.sort(([left], [right]) => right - left) : [];
+  const applies = [...history.reasons]
+    .filter(([, { facts }]) => kind === "apply" && facts?.["fileVersion"] === named)
+    .map(([version, reason]) => ({ version, reason }))
+    .sort((left, right) => right.version - left.version);
+  const [lastApply] = applies;
   // Users of corosync raise the number by one with each edit. A number further ahead says nothing about the age.
-  const isAhead = named > (last?.[0] ?? running.config.configVersion + 1);
-  const copiedAt = isAhead ? 0 : named;
-  return last === undefined ? { copiedAt } : { copiedAt, lastApply: { version: last[0], reason: last[1] } };
+  const isAhead = named > (lastApply?.version ?? running.config.configVersion + 1);
+  const lastOwnApply = applies.find(({ reason }) => reason.facts?.["filePlace"] === place);
+  return { copiedAt: isAhead ? 0 : named, lastApply, lastOwnApply };
+}
+
+/** A file in git may be applied from a new path each time, so versions that were pruned before then refuse nothing. */
+function rememberedPart(step: Step): Step[] {
+  const origins = step.origins.filter(({ reason }) => reason !== null);
+  return step.changes === null ? [] : [{ ...step, origins }];
 }
 
 /** The administrator restores a version in order to undo the change that followed it. */
