@@ -23,6 +23,9 @@ it("a downgrade waits until all hosts replicate in clear, and withdraws its requ
   const { asked, end } = cluster(2);
   const request = await end();
   expect([...asked]).toEqual(["a", "b"]);
+  asked.clear();
+  await request.repeat();
+  expect([...asked]).toEqual(["a", "b"]);
   await request[Symbol.asyncDispose]();
   expect([...asked]).toEqual([]);
 });

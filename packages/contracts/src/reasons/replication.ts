@@ -60,17 +60,17 @@ export const REPLICATION_DECISIONS = {
   },
   DISKS_ENCRYPTED: {
     weight: "notable",
-    rule: "A new copy connects only encrypted. One that has connected in clear changes over once an encrypted probe has passed between the two hosts.",
+    rule: "A new copy is encrypted from the start. One that has connected in clear changes over once an encrypted probe has passed between the two hosts.",
     otherwise: "After a failed probe it would have stayed connected in clear.",
   },
   DISKS_IN_CLEAR: {
     weight: "notable",
-    rule: "Encryption ends only by `machines.replication_encryption: off`, for a downgrade, or with a peer that reports an older version.",
+    rule: "Encryption ends only by `machines.replication_encryption: off`, for a downgrade, with a peer that reports an older version, or for a new copy if it fails and the other copy has always replicated in clear.",
     otherwise: "With missing keys or a blocked network, the copies would have disconnected instead.",
   },
   DISK_ENCRYPTION_FAILED: {
     weight: "notable",
-    rule: "Two hosts that share copies cannot exchange encrypted packets. Copies that have never been encrypted stay connected, and all others wait.",
+    rule: "Two hosts that share copies cannot exchange encrypted packets. A VM that has always replicated in clear goes on with that, also to a new copy. The copies of all others wait.",
     otherwise: "It ends when a probe passes, which is tried every few seconds.",
   },
   COPY_REMOVED: {

@@ -186,8 +186,14 @@ export type ReplicationPlan = z.infer<typeof ReplicationPlanSchema>;
 const EncryptionStageSchema = z.enum(["clear", "sending", "required"]);
 export type EncryptionStage = z.infer<typeof EncryptionStageSchema>;
 
-/** By replication, for the copies that two hosts share. */
-const EncryptionStagesSchema = z.record(RandomIdSchema, EncryptionStageSchema);
+/**
+ * By replication, for the copies that two hosts share. `blocked` is the stage `clear` of a copy that has replicated in
+ * clear, and cannot change over with this peer.
+ */
+const EncryptionStagesSchema = z.record(
+  RandomIdSchema,
+  z.enum([...EncryptionStageSchema.options, "blocked"]),
+);
 export type EncryptionStages = z.infer<typeof EncryptionStagesSchema>;
 
 const SpiSchema = z.uint32();

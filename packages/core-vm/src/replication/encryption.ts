@@ -2,7 +2,7 @@
  * Decides whether a copy's traffic is encrypted (ADR 110). A host accepts encrypted packets at every stage. So a
  * connection survives a change if both hosts send encrypted before either requires that, and the reverse on the way back.
  */
-import type { EncryptionStage } from "@quorate/contracts";
+import type { EncryptionStage, EncryptionStages } from "@quorate/contracts";
 
 export interface LinkFacts {
   /** False if it is switched off, if this host is about to be downgraded, or if the peer reports an older version. */
@@ -10,7 +10,7 @@ export interface LinkFacts {
   /** What the kernel does now. A reboot resets it to `clear`. */
   readonly stage: EncryptionStage;
   /** What the peer has last said about its own kernel, or null if it does not answer. */
-  readonly peerStage: EncryptionStage | null;
+  readonly peerStage: EncryptionStages[string] | null;
   /** The copy has changed over. It is on disk. */
   readonly isMarked: boolean;
   /** The copy has never tried to connect. */
@@ -18,6 +18,8 @@ export interface LinkFacts {
   readonly isConnected: boolean;
   /** An encrypted connection to the peer has just carried data both ways. */
   readonly hasProbePassed: boolean;
+  /** Encryption with the peer has been failing for a while. */
+  readonly isFailing: boolean;
 }
 
 export interface LinkPlan {
@@ -34,8 +36,10 @@ export function planEncryption(facts: LinkFacts): LinkPlan {
       isMarked: false,
     };
   }
+  // The VM has never been encrypted, so its new copy must not cost it the failover.
+  if (peerStage === "blocked" && facts.isFailing && !isConnected) return { stage: "clear", isMarked: false };
   const isPeerSending = peerStage === "sending" || peerStage === "required";
-  const hasBegun = facts.isMarked || stage !== "clear" || isPeerSending;
+  const hasBegun = facts.isMarked || stage !== "clear" || (isPeerSending && isConnected);
   if (!hasBegun && !facts.isNew && !facts.hasProbePassed) return { stage: "clear", isMarked: false };
   const awaitsPeer = isConnected && !isPeerSending && stage !== "required";
   return { stage: awaitsPeer ? "sending" : "required", isMarked: true };

@@ -152,6 +152,10 @@ const ROWS = [
   },
   { codes: ["disk_unprepared"], remedy: "Live-migrate the VM, or restart it." },
   { codes: ["failover_ended"], remedy: "Undo the change that the message names, or make room for the VM." },
+  {
+    codes: ["DISK_ENCRYPTION_FAILED"],
+    remedy: "Allow ESP (IP protocol 50) and TCP 17400 to 18399 between the two hosts.",
+  },
   { codes: ["copies_differ"], remedy: "Choose the copy to keep: `quorate vm repair NAME --keep HOST`." },
   {
     codes: ["copies_not_compared"],

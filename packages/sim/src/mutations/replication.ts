@@ -8,7 +8,7 @@ const RECORDS = `${CORE}/records.ts`;
 const STEP = `${CORE}/step.ts`;
 const USE = `${CORE}/use.ts`;
 const USE_COPY = `${CORE}/commands/use-copy.ts`;
-const ENCRYPTION_CASES = [seedsOf("encryption-cases", 6)];
+const ENCRYPTION_CASES = [seedsOf("encryption-cases", 7)];
 const COMMANDS = [seedsOf("replicated-disks-commands", 140)];
 
 /** The cases feed the core by hand, one for each seed. */
@@ -30,6 +30,11 @@ export const REPLICATION_GUARDS = guards({
   "new-copy-is-encrypted": {
     rule: "A new copy connects only encrypted (ADR 110).",
     edits: edit(ENCRYPTION, " && !facts.isNew", ""),
+    attempts: ENCRYPTION_CASES,
+  },
+  "clear-only-beside-clear": {
+    rule: "A new copy that cannot be encrypted connects in clear only if the other copy never was encrypted (ADR 110).",
+    edits: edit(ENCRYPTION, 'peerStage === "blocked" && ', ""),
     attempts: ENCRYPTION_CASES,
   },
   "encryption-awaits-probe": {

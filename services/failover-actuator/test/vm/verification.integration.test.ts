@@ -1,5 +1,7 @@
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { VmIncarnationFileSchema } from "@quorate/contracts";
+import { CLEAR_REPLICATION_MARKER, VmIncarnationFileSchema } from "@quorate/contracts";
+import { stageOfPort } from "@quorate/host";
 import { readStateFile, writeStateFile } from "@quorate/runtime";
 import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
@@ -88,6 +90,32 @@ describe("the copies of a replicated VM", () => {
     await until("both have another secret", areReplaced, { details });
     expect(disks[1].secret).toBe(disks[0].secret);
     expect(disks[0].isConnected).toBe(true);
+  });
+
+  it("are encrypted with keys that the hosts agree on, unless that is switched off or a downgrade is announced", async () => {
+    const untilStage = (stage: string, keys: number) => {
+      const isReached = () => {
+        for (const host of [first, second]) host.components.replicated.encryption.start();
+        return disks.every(({ ipsec }) => stageOfPort(ipsec, 17_400) === stage && ipsec.keys.length === keys);
+      };
+      return until(`both are at the stage ${stage}`, isReached, { intervalMs: 20, details });
+    };
+    const secretsOf = ({ ipsec }: MemoryDrbd) => new Set(ipsec.keys.map(({ secret }) => secret));
+    await untilStage("required", 2);
+    const before = secretsOf(disks[0]);
+    expect(before.size).toBe(2);
+    expect(secretsOf(disks[1])).toEqual(before);
+    const markers = [first, second].map(({ stateDir }) => join(stateDir, CLEAR_REPLICATION_MARKER));
+    for (const marker of markers) writeFileSync(marker, "");
+    await untilStage("clear", 0);
+    for (const marker of markers) rmSync(marker);
+    await untilStage("required", 2);
+    expect(secretsOf(disks[0]).isDisjointFrom(before)).toBe(true);
+    for (const host of [first, second]) {
+      host.config = { ...host.config, machines: { ...VMS_CONFIG, replicationEncryption: "off" } };
+      await host.controller.configure(host.config);
+    }
+    await untilStage("clear", 0);
   });
 
   it("stay as they are when a difference is found, until the operator names the one to keep", async () => {

@@ -48,32 +48,36 @@ export async function allowLeaseGrace(members: readonly Member[], set: HostSet):
 
 /**
  * Returns once no host encrypts its replicated disks, which stay connected. Those that still can begin again when the
- * result is disposed of. Throws QuorateError.
+ * result is disposed of. `repeat` is for a request that has expired, or that a reboot has removed. Throws QuorateError.
  */
 export async function endEncryption(
   members: readonly Pick<Member, "host">[],
   set: Pick<HostSet, "shell">,
   progress: (text: string) => void,
   wait = END_WAIT,
-): Promise<AsyncDisposable> {
-  const failing = async (script: string) => {
-    const results = await Promise.all(members.map(({ host }) => set.shell(host).run(script)));
-    return members.filter((_, index) => results[index]?.code !== 0).map(({ host }) => host);
+): Promise<AsyncDisposable & { repeat(): Promise<void> }> {
+  const runOnAll = (script: string) => Promise.all(members.map(({ host }) => set.shell(host).run(script)));
+  // A host that cannot be reached has another exit code, and stops the upgrade by itself.
+  const encrypting = async () => {
+    const results = await runOnAll(CLEAR_REPLICATION_SCRIPT);
+    return members.filter((_, index) => results[index]?.code === 1).map(({ host }) => host);
   };
   // A failure does not matter, because the request expires.
-  const allow = async () => void (await failing(ALLOW_ENCRYPTION_SCRIPT));
-  let left = await failing(CLEAR_REPLICATION_SCRIPT);
-  if (left.length > 0) {
+  const allow = async () => void (await runOnAll(ALLOW_ENCRYPTION_SCRIPT));
+  const repeat = async () => {
+    let left = await encrypting();
+    if (left.length === 0) return;
     progress("That version replicates disks in clear: going back to that first…");
-    await poll(async () => (left = await failing(CLEAR_REPLICATION_SCRIPT)).length === 0, wait);
-  }
-  if (left.length === 0) return { [Symbol.asyncDispose]: allow };
-  await allow();
-  throw new QuorateError(
-    "REQUEST_TIMEOUT",
-    `Replicated disks are still encrypted on ${left.join(", ")}, which that version could not keep up. No package was installed.`,
-    "See whether Quorate runs there and on the hosts of the other copies: quorate status. Then run the same command again.",
-  );
+    if (await poll(async () => (left = await encrypting()).length === 0, wait)) return;
+    await allow();
+    throw new QuorateError(
+      "REQUEST_TIMEOUT",
+      `Replicated disks are still encrypted on ${left.join(", ")}, which that version could not keep up.`,
+      "See whether Quorate runs there and on the hosts of the other copies: quorate status. Then run the same command again.",
+    );
+  };
+  await repeat();
+  return { repeat, [Symbol.asyncDispose]: allow };
 }
 
 function isInUse(hosts: readonly Member["facts"][]): boolean {

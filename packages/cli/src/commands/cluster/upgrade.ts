@@ -116,7 +116,7 @@ export async function upgrade(
     if (!knowsKeys && outdated.length > 0)
       await giveUpOwnKeys({ members, without }, found.hosts, set, progress);
     const endsEncryption = outdated.length > 0 && !features.includes("safe-defaults");
-    await using _ = endsEncryption ? await endEncryption(members, set, progress) : null;
+    await using inClear = endsEncryption ? await endEncryption(members, set, progress) : null;
     const endsGrace = outdated.length > 0 && !features.includes(LEASE_GRACE);
     if (endsGrace) await endLeaseGrace(members, set, progress);
     const before = healthBaseline(members);
@@ -134,7 +134,10 @@ export async function upgrade(
     const maxBatches = 4 + 4 * members.length;
     await executePlan(found.hosts, {
       next,
-      inspect: () => inspectTouched(context),
+      inspect: async () => {
+        await inClear?.repeat();
+        return inspectTouched(context);
+      },
       labels: STEP_LABELS,
       progress,
       maxBatches,

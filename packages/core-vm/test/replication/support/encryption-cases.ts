@@ -3,7 +3,7 @@ import { type LinkFacts, planEncryption } from "../../../src/replication/encrypt
 
 const IN_CLEAR: LinkFacts = {
   ...{ isWanted: true, stage: "clear", peerStage: null, isMarked: false },
-  ...{ isNew: false, isConnected: true, hasProbePassed: false },
+  ...{ isNew: false, isConnected: true, hasProbePassed: false, isFailing: false },
 };
 
 function stageWith(facts: Partial<LinkFacts>): EncryptionStage {
@@ -36,6 +36,15 @@ export const CASES: Record<string, () => boolean> = {
     stageWith({ hasProbePassed: true }) === "sending",
   "no host refuses what its peer sends while they change over": () => staysConnected("clear", "required"),
   "no host refuses what its peer sends while they go back": () => staysConnected("required", "clear"),
+  "a new copy connects in clear only if it cannot be encrypted, and the other copy never was": () => {
+    const added = { isNew: true, isConnected: false };
+    return (
+      stageWith({ ...added, isFailing: true, peerStage: "blocked" }) === "clear" &&
+      stageWith({ ...added, isFailing: true, peerStage: "clear" }) === "required" &&
+      stageWith({ ...added, peerStage: "blocked" }) === "required" &&
+      stageWith({ isConnected: false, peerStage: "required" }) === "clear"
+    );
+  },
   "a copy without a connection goes back without its peer": () =>
     stageWith({ isWanted: false, stage: "required", isMarked: true, isConnected: false }) === "clear",
 };

@@ -15,7 +15,7 @@ import { BackgroundJob, serialQueue } from "@quorate/contracts/jobs";
 import { type LinkPlan, planEncryption, type ReplicationState } from "@quorate/core-vm";
 import { type Drbd, type IpsecKey, type IpsecState, stageOfPort } from "@quorate/host";
 import { keyTableDigest } from "@quorate/runtime";
-import { EncryptionProblems } from "./encryption-problems.ts";
+import { EncryptionProblems, type Harm } from "./encryption-problems.ts";
 import { answerKey, keysOf, requestKey } from "./ipsec-keys.ts";
 
 const REVIEW_MS = 5000;
@@ -59,6 +59,7 @@ export class Encryption {
   readonly #peers = new Map<NodeId, Peer>();
   readonly #problems = new EncryptionProblems();
   #keyTable: string | undefined;
+  #notListening: { error: unknown } | null = null;
 
   constructor(options: EncryptionOptions) {
     this.#options = options;
@@ -96,13 +97,15 @@ export class Encryption {
         `Node ${from} is not a peer of this host.`,
         "See: quorate nodes",
       );
+    // A kernel that refuses the key must not hide that the peer is blocked.
+    if (this.#hear(from, stages)) this.#job.run();
     const answer = await this.#exclusively(async () => {
       const state = await ipsec.read();
       const agreed = key && (await answerKey(ipsec, state, { source, destination }, key));
       return { stages: this.#stagesWith(from, state), key: agreed };
     });
     // A peer without a key has rebooted, and so lacks this host's too.
-    if (this.#hear(from, stages) || key?.inUse === null) this.#job.run();
+    if (key?.inUse === null) this.#job.run();
     return answer;
   }
 
@@ -114,13 +117,15 @@ export class Encryption {
     this.#problems.keepOnly(peers);
     try {
       const state = await this.#exclusively(() => this.#repair(ownAddress));
+      this.#notListening = null;
+      // Copies that are encrypted already need keys, but no probe.
       if (peers.size > 0 && stageOfPort(state, ENCRYPTION_PROBE_PORT) === "required")
-        await drbd.probe.listen(ownAddress);
+        await drbd.probe.listen(ownAddress).catch((error: unknown) => (this.#notListening = { error }));
       else drbd.probe.close();
       await Promise.all([...peers].map((peer) => this.#consult(peer, ownAddress, state)));
     } catch (error) {
       for (const peer of peers)
-        this.#problems.note(peer, this.#isWanted(peer) ? { error } : null, this.#isClear(peer));
+        this.#problems.note(peer, this.#isWanted(peer) ? { error } : null, this.#harmWith(peer));
     }
   }
 
@@ -191,6 +196,7 @@ export class Encryption {
       isNew: !hasConnected && connection === "standalone",
       isConnected: connection === "connected",
       hasProbePassed,
+      isFailing: peer !== null && this.#problems.lasts(peer),
     });
   }
 
@@ -199,7 +205,7 @@ export class Encryption {
     const { drbd, isOn, isOlder } = this.#options;
     const [peer, peerAddress] = [this.#peer(node), this.#addressOf(node)];
     const note = (cause: Parameters<EncryptionProblems["note"]>[1]) =>
-      this.#problems.note(node, isOn() ? cause : null, this.#isClear(node));
+      this.#problems.note(node, isOn() ? cause : null, this.#harmWith(node));
     peer.hasProbePassed = false;
     if (peerAddress === null || isOlder(node)) {
       peer.stages = null;
@@ -224,19 +230,20 @@ export class Encryption {
       }
       if (this.#hear(node, answer.stages)) return this.#job.run();
     } catch (error) {
+      if (error instanceof QuorateError && error.code.startsWith("TOOL_")) return note({ error });
       peer.stages = null;
       // A peer that does not answer is a problem of its own.
-      return note(error instanceof QuorateError && error.code.startsWith("TOOL_") ? { error } : null);
+      return note(null);
     }
     // A peer that does not have its copy yet answers no probe.
     const shared = this.#links().filter(({ id }) => peer.stages?.[id] !== undefined);
-    const isWaiting = shared.some(
-      ({ id, connection }) => connection !== "connected" || stages[id] === "clear",
-    );
-    if (!isOn() || !isWaiting) return note(null);
+    const isAnyClear = shared.some(({ id }) => !isEncrypted(stages[id]) || !isEncrypted(peer.stages?.[id]));
+    if (!isOn() || (!isAnyClear && shared.every(({ connection }) => connection === "connected")))
+      return note(null);
+    if (isAnyClear && this.#notListening !== null) return note(this.#notListening);
     peer.hasProbePassed = await drbd.probe.passes(ownAddress, peerAddress);
     note(peer.hasProbePassed ? null : { blocked: [ownAddress, peerAddress] });
-    if (peer.hasProbePassed && Object.values(stages).includes("clear")) this.#job.run();
+    if (peer.hasProbePassed && !Object.values(stages).every(isEncrypted)) this.#job.run();
   }
 
   /** Returns whether that is news. */
@@ -276,13 +283,20 @@ export class Encryption {
 
   #stagesWith(peer: NodeId, state: IpsecState): EncryptionStages {
     const links = this.#links().filter((link) => link.peer === peer);
-    return Object.fromEntries(links.map(({ id, port }) => [id, stageOfPort(state, port)]));
+    const stageOf = ({ id, port }: Link) => {
+      const { isMarked, hasConnected } = this.#options.drbd.resources.encryptionOf(id);
+      const stage = stageOfPort(state, port);
+      return stage === "clear" && hasConnected && !isMarked && this.#problems.lasts(peer) ? "blocked" : stage;
+    };
+    return Object.fromEntries(links.map((link) => [link.id, stageOf(link)]));
   }
 
-  /** Whether a copy that this host shares with the peer has not changed over. */
-  #isClear(peer: NodeId): boolean {
-    const { resources } = this.#options.drbd;
-    return this.#links().some((link) => link.peer === peer && !resources.encryptionOf(link.id).isMarked);
+  /** The worst that a failure does to the copies that this host shares with the peer. */
+  #harmWith(peer: NodeId): Harm {
+    const links = this.#links().filter((link) => link.peer === peer);
+    const marked = links.filter(({ id }) => this.#options.drbd.resources.encryptionOf(id).isMarked);
+    const isCutOff = marked.some(({ connection }) => connection !== "connected");
+    return isCutOff || marked.length === links.length ? "cut-off" : "clear";
   }
 
   #isWanted(peer: NodeId | null): boolean {
@@ -304,5 +318,9 @@ export class Encryption {
 }
 
 function isAnyEncrypted(stages: EncryptionStages): boolean {
-  return Object.values(stages).some((stage) => stage !== "clear");
+  return Object.values(stages).some(isEncrypted);
+}
+
+function isEncrypted(stage: EncryptionStages[string] | undefined): boolean {
+  return stage === "sending" || stage === "required";
 }
