@@ -1,11 +1,16 @@
 import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { DEFINITION_FILE } from "@quorate/queries";
+import { type Action, DEFINITION_FILE, isForced } from "@quorate/queries";
 import { type ConsoleRole, type Issuer, ISSUER_VARIABLE, QuorateError } from "@quorate/contracts";
 
 /** The limit on concurrent commands of each role, so that none waits for another's. Each is a process of about 60 MB. */
 const MAX_CONCURRENT_COMMANDS = 4;
+
+/** Commands that wait for a guest's shutdown must not lock out those that end that wait. */
+export function commandLimitOf(action: Action): number {
+  return MAX_CONCURRENT_COMMANDS + (isForced(action) || action.action === "vm.start" ? 2 : 0);
+}
 
 export interface CommandResult {
   exitCode: number;
@@ -24,14 +29,10 @@ export class Commands {
   }
 
   /** Throws QuorateError ALREADY_RUNNING if too many commands are running. */
-  assertBelowLimit(role: ConsoleRole): void {
-    if ((this.#running.get(role) ?? 0) < MAX_CONCURRENT_COMMANDS) return;
+  assertBelowLimit(role: ConsoleRole, limit = MAX_CONCURRENT_COMMANDS): void {
+    if ((this.#running.get(role) ?? 0) < limit) return;
     const hint = "Wait until one of them has ended.";
-    throw new QuorateError(
-      "ALREADY_RUNNING",
-      `${MAX_CONCURRENT_COMMANDS} commands of the console are running already.`,
-      hint,
-    );
+    throw new QuorateError("ALREADY_RUNNING", `${limit} commands of the console are running already.`, hint);
   }
 
   /**

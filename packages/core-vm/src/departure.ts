@@ -21,6 +21,8 @@ export interface Departure {
  * would lose their quorum without it, in case they are stopped next.
  */
 const OTHERS_WAIT_US = 10_000_000;
+/** The notifier needs up to 3 s to see a forced stop, and sends its message 5 s later. */
+const NOTIFY_WAIT_US = 10_000_000;
 
 /**
  * Decides whether a stopping host may leave the view. It may not while it has VMs to move or shut down, nor while other
@@ -43,6 +45,8 @@ export function departureOf(
   if (leaving === null) return { left, waits: null, mayGo: false };
   if (isLeftBehind({ state: host, nowUs })) return { left, waits: null, mayGo: true };
   if (left.length > 0) return { left, waits: null, mayGo: false };
+  if (host.forcedOff.some(({ atUs }) => nowUs < atUs + NOTIFY_WAIT_US))
+    return { left, waits: "waits a moment, so that the forced stop can be notified", mayGo: false };
   const members = (relocator.quorumStatus?.members ?? []).filter((node) => node !== config.node);
   const busy = members.filter((node) => hasVms(relocator, node));
   if (busy.length === 0) return { left, waits: null, mayGo: true };

@@ -1,8 +1,9 @@
 import type { VmOrder } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
-import type { VmHostInput, VmHostState } from "../src/index.ts";
+import { createRelocatorState, departureOf, type VmHostInput, type VmHostState } from "../src/index.ts";
 import { type HostBench, OURS, recordAt, run, running } from "./support/host-bench.ts";
 import { instance, withRunningVm } from "./support/master-bench.ts";
+import { relocatorConfig } from "./support/model.ts";
 
 const STOP: VmOrder = { kind: "stop", vm: "a", placement: OURS };
 const MIGRATE: VmOrder = {
@@ -89,7 +90,9 @@ describe("a guest that does not shut down", () => {
   it("is not forced off while libvirt refuses to ask it", () => {
     const bench = host({ shutdownGraceUs: 30_000_000 });
     bench.failing.add("shutdown-copy");
-    expect(forcedAfter(bench, STOP, 100)).toBeNull();
+    expect([forcedAfter(bench, STOP, 310), stopping(bench)]).toEqual([null, { isOverdue: true }]);
+    bench.failing.clear();
+    expect(forcedAfter(bench, STOP, 100)).toBeGreaterThanOrEqual(30);
   });
 
   it("is forced off on request, even while its agent does not answer", () => {
@@ -152,11 +155,25 @@ describe("a host that stops", () => {
     ["300 s", {}, {}, 300],
     ["a longer shutdown_grace", { shutdownGraceUs: 400_000_000 }, {}, 400],
     ["all the time of quorate shutdown", {}, { stopsCluster: true }, 497],
+    ["all the time of a shutdown that could not be committed", {}, { usesAllTime: true }, 497],
     ["any time for a rolling reboot", {}, { canWait: true }, null],
     ["any time if only its node stops briefly", {}, { keepsLocal: true }, null],
   ])("gives a guest %s", (_, config, how, seconds) => {
     const bench = host(config);
     expect(forcedAfter(bench, STOP, 510, leaving(bench, 500, how))).toBe(seconds);
+  });
+
+  it("stays for ten seconds after it has forced a guest off, so that this is notified", () => {
+    const bench = host();
+    const leave = leaving(bench, 500);
+    forcedAfter(bench, STOP, 310, leave);
+    const relocator = createRelocatorState(relocatorConfig(1, 0));
+    const mayGoAfter = (seconds: number) => {
+      leave();
+      bench.run(seconds * 1_000_000);
+      return departureOf(bench.state, relocator, { nodes: [], quorumVotes: 2 }, bench.nowUs).mayGo;
+    };
+    expect([mayGoAfter(6), mayGoAfter(6)]).toEqual([false, true]);
   });
 
   it("gives up a migration only in time for the guest's 300 s", () => {

@@ -173,12 +173,30 @@ describe("a live migration", () => {
 
   it("is aborted when the VM is to be stopped, and the guest is shut down on the source", () => {
     const { desk: master } = arriving();
-    const { copies = [] } = master.hosts.get(2) ?? {};
+    const copies = [instance({ state: "migrating" })];
     master.hosts.set(2, { copies, records: [record({ wanted: "stopped", revision: 2 })], change: {} });
     master.advance([1, 2, 3], 300_000);
+    expect([master.orderTo(2)?.kind, master.orderTo(3)?.kind]).toEqual(["stop", "incoming"]);
+    master.hosts.get(2)!.copies = [instance()];
+    master.advance([1, 2, 3], 300_000);
     expect(master.codes).toContain("VM_MOVE_FAILED");
-    expect(master.orderTo(2)?.kind).toBe("stop");
-    expect(master.orderTo(3)?.kind).toBe("destroy");
+    expect([master.orderTo(2)?.kind, master.orderTo(3)?.kind]).toEqual(["stop", "destroy"]);
+  });
+
+  it("that completes although the VM is to be stopped wakes the guest on the target, and then shuts it down", () => {
+    const { desk: master } = arriving();
+    const order = master.orderTo(3);
+    const target = order?.kind === "incoming" ? order.placement : undefined;
+    const stopped = record({ wanted: "stopped", revision: 2 });
+    const orderAfter = (node: number, copies: ReturnType<typeof instance>[], records: (typeof stopped)[]) => {
+      master.hosts.set(node, { copies, records, change: {} });
+      master.advance([1, 2, 3], 300_000);
+      return master.orderTo(3)?.kind;
+    };
+    orderAfter(3, [instance({ state: "incoming-complete", placement: target ?? null })], []);
+    expect(orderAfter(2, [instance({ state: "moved-out" })], [stopped])).toBe("incoming");
+    expect(orderAfter(2, [], [{ ...stopped, released: { to: target ?? null } }])).toBe("run");
+    expect(orderAfter(3, [instance({ placement: target ?? null })], [])).toBe("stop");
   });
 
   it("whose source dies keeps the VM down no longer than any other host failure", () => {

@@ -8,6 +8,7 @@ export {
   dryRunArguments,
   isPlanned,
   type PlannedAction,
+  isForced,
 } from "./actions.ts";
 export { ASK_LIMIT_MS, openBus } from "./bus-client.ts";
 export {

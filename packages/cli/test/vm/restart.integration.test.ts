@@ -151,6 +151,15 @@ it("says beforehand that a shutdown_grace or an older host will force the guest 
   );
 });
 
+it("says that an older host or master does not withdraw a stop", async () => {
+  const start = async (name: string) => (await runProgram("vm", "start", name, ...node.where)).out;
+  [slow, features] = ["a", []];
+  await vm("stop", "a");
+  expect(await start("a")).toMatch(/older version, which cannot withdraw the shutdown of a/);
+  extra = { table: [{ vm: "b", owner: 4, placement: GIVEN, movingTo: null, isRestarting: true }] };
+  expect(await start("b")).toMatch(/The master has an older version.* restart of b/);
+});
+
 it("ends a wait that another command has overruled", async () => {
   slow = "a";
   afterAnswer = () => wanted.set("a", "running");

@@ -15,7 +15,7 @@ import {
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { FastifyPluginAsyncZod } from "fastify-type-provider-zod";
 import { z } from "zod";
-import { type CommandResult, errorCodeOf } from "../commands.ts";
+import { commandLimitOf, type CommandResult, errorCodeOf } from "../commands.ts";
 import { dryRunPreview } from "../dry-run-preview.ts";
 import { assertMayRun, callerOf, operatorOf, requireSameOrigin, requireVmOperator } from "../guards.ts";
 import { refusal, REFUSALS, responses } from "./responses.ts";
@@ -93,7 +93,7 @@ async function runAction(
   assertMayRun(request, action.action);
   const { by, role } = callerOf(request);
   const definition = action.action === "vm.define" ? (action.xml ?? null) : null;
-  commands.assertBelowLimit(role);
+  commands.assertBelowLimit(role, commandLimitOf(action));
   const command = commandLineOf(action);
   const message = `${by} gave a command in the console, from ${request.ip}: ${command}`;
   const given = { by, from: request.ip, command };

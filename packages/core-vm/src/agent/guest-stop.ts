@@ -113,10 +113,12 @@ function beginStop(context: VmContext, facts: VmFacts, order: VmOrder & { kind: 
 }
 
 /** Returns when the guest is forced off, or null if it never is. `cause` continues the sentence that says so. */
-function limitOf({ state }: VmContext, facts: VmFacts, { sinceUs, hasFailed }: GuestStop) {
+function limitOf(context: VmContext, facts: VmFacts, { sinceUs, hasFailed }: GuestStop) {
+  const { state } = context;
   const graceUs = shutdownGraceOf(state, facts.vm);
-  const own =
-    graceUs !== null
+  const own = isUnasked(context, facts)
+    ? null
+    : graceUs !== null
       ? { atUs: sinceUs + graceUs, cause: " (shutdown_grace)", isOfHost: false }
       : hasFailed
         ? { atUs: sinceUs + FAILED_GUEST_GRACE_US, cause: " (on_failure: restart)", isOfHost: false }
@@ -139,7 +141,7 @@ function forceOff(
   const reason = issuedBy({ code: "VM_ENDED_HARD" as const, message, facts: { seconds } }, by);
   if (!orderInterruption(context, instanceKey(vm), { kind: "destroy-copy", vm, reason })) return;
   const others = state.forcedOff.filter(({ stop }) => stop.vm !== vm);
-  state.forcedOff = [...others, { stop: { vm, placement, message }, untilUs: nowUs + FORCED_REPORT_US }];
+  state.forcedOff = [...others, { stop: { vm, placement, message }, atUs: nowUs }];
 }
 
 /** Takes the answer to a request to shut down. The guest's end is noticed by an inspection. */
@@ -151,9 +153,11 @@ export function takeAsked(context: VmContext, facts: VmFacts, outcome: VmOutcome
   // A guest that is shutting down, or that disk errors pause, may well refuse.
   if (outcome.kind === "failed" && !stop.wasAsked && !keepsPausing(facts))
     return noteFailure(context, shutdownKey(vm), "shutdown-copy", outcome.error);
+  // The guest's time begins when it has been asked.
+  const sinceUs = isUnasked(context, facts) ? nowUs : stop.sinceUs;
   clearFailure(state, shutdownKey(vm), "shutdown-copy");
   const askAtUs = nowUs + (isOverdue(context, stop) ? ASK_OVERDUE_AGAIN_US : ASK_AGAIN_US);
-  facts.stop = { ...stop, askAtUs, wasAsked: stop.wasAsked || outcome.kind !== "failed" };
+  facts.stop = { ...stop, sinceUs, askAtUs, wasAsked: stop.wasAsked || outcome.kind !== "failed" };
 }
 
 /** Ends the stop, because the VM is to run after all. Its guest may have begun to shut down, and is then started again. */
@@ -173,8 +177,8 @@ export function reviewStop(context: VmContext, facts: VmFacts): void {
   const isThere = instance !== null && instance.state !== "ended" && instance.state !== "moved-out";
   if (!isThere || runsHandedBack(record) || !samePlacement(instance.placement, stop?.placement))
     facts.stop = undefined;
-  // The guest's time begins when it has been asked, and again after it was cut off from its disks.
-  else if (stop !== undefined && (facts.confirmed === null || isUnasked(context, facts)))
+  // A guest that is cut off from its disks cannot shut down, so its time begins again afterwards.
+  else if (stop !== undefined && facts.confirmed === null)
     facts.stop = { ...stop, sinceUs: context.nowUs, askAtUs: context.nowUs };
   if (!isThere || record?.restartsAfter === undefined) return void (facts.withdrawnAtUs = undefined);
   facts.withdrawnAtUs ??= context.nowUs;
@@ -190,7 +194,7 @@ function isUnasked({ state }: VmContext, facts: VmFacts): boolean {
 export function forgetForcedStops(context: VmContext): void {
   const { state } = context;
   if (state.forcedOff.length > 0)
-    state.forcedOff = state.forcedOff.filter(({ untilUs }) => waitsUntil(context, untilUs));
+    state.forcedOff = state.forcedOff.filter(({ atUs }) => waitsUntil(context, atUs + FORCED_REPORT_US));
 }
 
 function isOverdue(context: VmContext, { sinceUs }: GuestStop): boolean {

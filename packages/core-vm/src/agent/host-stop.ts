@@ -31,20 +31,28 @@ export interface LeaveRequest {
   readonly keepsLocal?: boolean | undefined;
   readonly stopsCluster?: boolean | undefined;
   readonly canWait?: boolean | undefined;
+  readonly usesAllTime?: boolean | undefined;
 }
 
 export function beginToLeave(
   context: VmContext,
-  { leftUs, keepsLocal = false, stopsCluster, canWait = false }: LeaveRequest,
+  { leftUs, keepsLocal = false, stopsCluster, canWait = false, usesAllTime }: LeaveRequest,
 ): void {
   const { state, nowUs } = context;
   const known = state.leaving;
   const expiresAtUs = nowUs + STOP_REQUEST_TTL_US;
   const endUs = nowUs + leftUs;
   const ofCluster = stopsCluster === true && { stopsCluster, keepsLocal: false };
+  const ofOperator = usesAllTime === true && { usesAllTime };
   // A stop that cannot wait replaces one that can.
   if (known !== null && (known.canWait !== true || canWait)) {
-    state.leaving = { ...known, ...ofCluster, expiresAtUs, endUs: Math.min(known.endUs, endUs) };
+    state.leaving = {
+      ...known,
+      ...ofCluster,
+      ...ofOperator,
+      expiresAtUs,
+      endUs: Math.min(known.endUs, endUs),
+    };
     return;
   }
   state.leaving = {
@@ -54,6 +62,7 @@ export function beginToLeave(
     acknowledgedAtUs: nowUs,
     keepsLocal,
     ...ofCluster,
+    ...ofOperator,
     ...(canWait && { canWait }),
   };
   const some = Object.values(state.vms).some(
@@ -87,7 +96,12 @@ export function hostDeadlineUs(state: VmHostState, facts: VmFacts, askedAtUs: nu
   const { leaving } = state;
   if (leaving === null || leaving.canWait === true || staysBehind(state, facts)) return null;
   const lastUs = leaving.endUs - AFTER_GUEST_US;
-  if (leaving.stopsCluster === true || shutdownGraceOf(state, facts.vm) !== null) return lastUs;
+  if (
+    leaving.stopsCluster === true ||
+    leaving.usesAllTime === true ||
+    shutdownGraceOf(state, facts.vm) !== null
+  )
+    return lastUs;
   // The rest of the time belongs to libvirt-guests, which shuts the unmanaged VMs down afterwards.
   return Math.min(lastUs, Math.max(askedAtUs, leaving.sinceUs) + HOST_STOP_GRACE_US);
 }

@@ -100,6 +100,8 @@ interface Leaving {
   stopsCluster?: boolean;
   /** The stop can be given up, so it forces no guest off. */
   canWait?: boolean;
+  /** An operator has set the deadline, so a guest may take all the time until then. */
+  usesAllTime?: boolean;
   /** The time for migrations is over, and the VMs that still run here stay behind. */
   leavesRest?: boolean;
 }
@@ -163,7 +165,7 @@ export interface VmHostState extends StepLedger<VmStep> {
   hasJoinedAny?: boolean;
   leaving: Leaving | null;
   /** The guests that were forced off recently. The list is replaced and never modified. */
-  forcedOff: readonly { stop: ForcedStop; untilUs: number }[];
+  forcedOff: readonly { stop: ForcedStop; atUs: number }[];
   /** Whether this incarnation has checked for a watchdog that an earlier one left armed. */
   watchdogChecked: boolean;
   /** The armed watchdog that this incarnation holds. */

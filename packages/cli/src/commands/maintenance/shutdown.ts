@@ -81,7 +81,13 @@ export async function shutdown(options: ShutdownOptions, output: Output): Promis
   if (!isTaken) {
     // The node's ordinary stop then keeps to this deadline.
     const leave = (bus: Bus) =>
-      bus.request("failover-actuator", "machine-leave", bus.nodeId, { leftMs: left(vmsEndMs) }, ASK_LIMIT_MS);
+      bus.request(
+        "failover-actuator",
+        "machine-leave",
+        bus.nodeId,
+        { leftMs: left(vmsEndMs), usesAllTime: true },
+        ASK_LIMIT_MS,
+      );
     await withBus(options, leave).catch(nullIfExpected);
     await control.powerOff(left(forceMs));
   }

@@ -24,7 +24,7 @@ import {
 import type { Bus } from "@quorate/runtime";
 import { someNames } from "../rules/rule-rows.ts";
 import { setMaintenanceUntil } from "@quorate/corosync-conf";
-import { ForcedStops } from "../vm/forced-stops.ts";
+import { ForcedStops, limitNotes } from "../vm/forced-stops.ts";
 import { MoveLog } from "../vm/move-log.ts";
 import type { CommandResult } from "../../output.ts";
 import { type Committed, moveMaster, propose, withBus, withLocalTime } from "../config/change.ts";
@@ -186,6 +186,7 @@ async function waitUntilEmpty(
     let hasPrintedHint = false;
     const advised = new Set<string>();
     let forced: ForcedStops | undefined;
+    const warned = new Set<string>();
     while (Date.now() < untilMs) {
       const { own, master } = await fetchVmKnowledge(bus, nodeId, { vms: log.vms, node });
       const lines = vmLines(own, master);
@@ -197,7 +198,12 @@ async function waitUntilEmpty(
         const news =
           forced.news({ own, master }, line.vm) +
           log.lines(line, where, failures.get(line.vm), performance.now());
-        if (news !== "") progress(news);
+        const isNewRestart =
+          !warned.has(line.vm) &&
+          master?.table.some((each) => each.vm === line.vm && each.isRestarting === true) === true;
+        if (isNewRestart) warned.add(line.vm);
+        const text = news + limitNotes({ own, master }, isNewRestart ? [line] : []);
+        if (text !== "") progress(text);
       }
       const here = lines.filter((line) => isHere(line, node));
       const paused = here.filter(({ state, movingTo }) => state === "paused" && movingTo === null);

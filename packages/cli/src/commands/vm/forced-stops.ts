@@ -92,3 +92,18 @@ export function limitNotes(known: VmKnowledge, lines: readonly VmLine[]): string
   });
   return printable(notes.join(""));
 }
+
+/** Says which of these stops a host of 1.1.0 carries out although they were withdrawn. */
+export function notWithdrawnNotes(known: VmKnowledge, lines: readonly VmLine[]): string {
+  const notes = lines.flatMap((line) =>
+    isOnOlderHost(known, line)
+      ? `warning: Node ${line.node} has an older version, which cannot withdraw the shutdown of ${line.vm} once it has begun. It forces the guest off if need be, and the VM starts again.\n`
+      : [],
+  );
+  return printable(notes.join(""));
+}
+
+export function hasOlderMaster({ master }: VmKnowledge): boolean {
+  const report = master?.report;
+  return master !== null && report?.features?.includes("safe-defaults") !== true;
+}

@@ -4,7 +4,14 @@ import { ASK_LIMIT_MS, type NodeDirs, type VmKnowledge, type VmLine } from "@quo
 import { type Bus, issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { someNames } from "../rules/rule-rows.ts";
-import { askToForceOff, ForcedStops, limitNotes, refuseForceOnOlderHosts } from "./forced-stops.ts";
+import {
+  askToForceOff,
+  ForcedStops,
+  hasOlderMaster,
+  limitNotes,
+  notWithdrawnNotes,
+  refuseForceOnOlderHosts,
+} from "./forced-stops.ts";
 import { asFailure, stoppedAt } from "./outcomes.ts";
 import { pendingJson } from "./pending.ts";
 import { requireNamesOrAll, type Selection, selectVms } from "./select-vms.ts";
@@ -29,8 +36,14 @@ export async function startOrStop(
       return { json: jsonOf(machines), text: reachedText(reached) };
     }
     const sent = await sendWanted(bus, nodeId, selection, wanted);
-    const withdrawn = wanted === "running" ? await withdrawRestarts(bus, nodeId, selection) : [];
-    const limits = wanted === "stopped" ? limitNotes(known, lines) : "";
+    const restarts = wanted === "running" ? restartingIn(selection) : [];
+    const withdrawn = hasOlderMaster(known) ? [] : await withdrawRestarts(bus, nodeId, restarts);
+    const unstopped = lines.filter((line) => isStopPending(line) || withdrawn.includes(line.vm));
+    const limits =
+      wanted === "stopped"
+        ? limitNotes(known, lines)
+        : notWithdrawnNotes(known, unstopped) +
+          (hasOlderMaster(known) ? restarts.map(keptRestartNote).join("") : "");
     return { json: jsonOf(sent), text: startStopText(known, sent, { wanted, isSingle, withdrawn }) + limits };
   });
 }
@@ -62,7 +75,11 @@ export async function reachWanted(
           .filter(isActive)
           .map(({ vm }) => quotedForShell(vm))
           .join(" ")}`;
-  const hint = `The command is stored, and stays in effect. ${next}`;
+  const stays =
+    wait.force === true
+      ? "The stop stays in effect, but --force has to be repeated."
+      : "The command is stored, and stays in effect.";
+  const hint = `${stays} ${next}`;
   const reached = await untilWanted(bus, nodeId, { vms, wanted, hint, whyNotYet }, wait);
   const machines = sent.map(({ vm, node }) => ({
     vm,
@@ -73,12 +90,20 @@ export async function reachWanted(
   return { machines, reached };
 }
 
-/** Only the master knows of a restart, or of a move by one. Returns the VMs whose restart it has withdrawn. */
-async function withdrawRestarts(bus: Bus, nodeId: NodeId, { known, lines }: Selection): Promise<string[]> {
+function keptRestartNote(vm: string): string {
+  return `warning: The master has an older version, which cannot withdraw the restart of ${vm}. That goes on.\n`;
+}
+
+/** Only the master knows of a restart, or of a move by one. */
+function restartingIn({ known, lines }: Selection): string[] {
   const restarting = new Set(
     known.master?.table.flatMap(({ vm, isRestarting }) => (isRestarting === true ? vm : [])),
   );
-  const vms = lines.map(({ vm }) => vm).filter((vm) => restarting.has(vm));
+  return lines.map(({ vm }) => vm).filter((vm) => restarting.has(vm));
+}
+
+/** Returns the VMs whose restart the master has withdrawn. */
+async function withdrawRestarts(bus: Bus, nodeId: NodeId, vms: string[]): Promise<string[]> {
   if (vms.length === 0) return [];
   const { leader } = (await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS)).quorum;
   // A master that has changed knows nothing of the restart any more.

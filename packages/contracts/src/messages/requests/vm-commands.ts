@@ -196,7 +196,8 @@ export const VM_COMMANDS = {
    * Announces that this node is being stopped, so its VMs must leave within `leftMs`. The caller repeats the request
    * until `mayGo` is true, and ten seconds without one cancel the stop. With `keepsLocal`, VMs that cannot be
    * migrated live keep running behind closed gates. With `stopsCluster`, all are shut down where they are. With
-   * `canWait`, the caller would rather give the stop up than have a guest forced off.
+   * `canWait`, the caller would rather give the stop up than have a guest forced off. With `usesAllTime`, a guest may take
+   * all of `leftMs` to shut down.
    */
   "machine-leave": verb(() => ({
     request: z.object({
@@ -204,6 +205,7 @@ export const VM_COMMANDS = {
       keepsLocal: z.boolean().optional(),
       stopsCluster: z.boolean().optional(),
       canWait: z.boolean().optional(),
+      usesAllTime: z.boolean().optional(),
     }),
     answer: answer({
       /** What is happening to each VM that is still on this host. */

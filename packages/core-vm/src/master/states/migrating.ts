@@ -106,9 +106,10 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
     }
     return abortMove(context, entry, "the VM disappeared on the target host");
   }
-  // A migrating guest cannot be asked to shut down, but its source can be ordered to keep it.
-  if (!gone && record !== null && record.wanted !== "running")
-    return abortMove(context, entry, "the VM is to be stopped");
+  // A migrating guest cannot be asked to shut down. The target stays until the source has kept it, because the migration
+  // may have completed already.
+  const isToStop = !gone && record !== null && record.wanted !== "running";
+  if (isToStop && !migration.cancelled) updateMigration(entry, { cancelled: true });
   if (isFenced(context, owner)) {
     // The delay before another migration must not hold up the restart of a VM whose host is gone.
     entry.retryAtUs = context.nowUs;
@@ -118,7 +119,7 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
   if (isLeaving(context, migration.to) && !migration.cancelled) updateMigration(entry, { cancelled: true });
   if (entry.state.migration.cancelled && hasSourceKeptVm(context, entry)) {
     entry.retryAtUs = context.nowUs;
-    return abortMove(context, entry, whyCancelled(context, migration));
+    return abortMove(context, entry, isToStop ? "the VM is to be stopped" : whyCancelled(context, migration));
   }
   for (const node of [owner, migration.to]) {
     const failure = reportOf(context, node)?.failures.find((each) => each.vm === vm);
@@ -164,13 +165,16 @@ function whyCancelled(context: RelocatorContext, { to, byOperator }: Migration):
   return isLeaving(context, to) ? "the target host is being stopped" : "it was cancelled";
 }
 
-/** Whether the source has accepted the order to keep the VM and is no longer migrating it. */
+/** Whether the source has accepted the order to keep or stop the VM and is no longer migrating it. */
 function hasSourceKeptVm({ masterState, state }: RelocatorContext, entry: MigratingEntry): boolean {
   const { vm } = entry;
   const { owner } = entry.state;
   const lastSent = masterState.lastSent[owner];
   const report = state.cluster.reports[owner];
-  const isOrdered = lastSent?.body.orders.some((order) => order.vm === vm && order.kind === "run") === true;
+  const isOrdered =
+    lastSent?.body.orders.some(
+      (order) => order.vm === vm && (order.kind === "run" || order.kind === "stop"),
+    ) === true;
   if (!isOrdered || report === undefined || report.adopted.number < lastSent.number) return false;
   return report.copies.some(
     (instance) => instance.vm === vm && (instance.state === "running" || instance.state === "paused"),

@@ -26,3 +26,19 @@ export function vmRulesInUse(machines: VmsConfig | undefined): FeatureInUse[] {
       : `Remove them: ${commands().join(" && ")}`;
   return [{ feature: "vm-rules", message: `The configuration has rules for VMs (${parts}).`, remedy }];
 }
+
+/** 1.1.0 ignores a VM's own `shutdown_grace`, and would force its guest off earlier. */
+export function shutdownGraceInUse(machines: Pick<VmsConfig, "rules"> | undefined): FeatureInUse[] {
+  const vms = (machines?.rules ?? []).flatMap(({ vm, shutdownGraceMs }) =>
+    shutdownGraceMs === undefined ? [] : vm,
+  );
+  if (vms.length === 0) return [];
+  const commands = vms.map((vm) => `quorate vm policy ${quotedForShell(vm)} --shutdown-grace default`);
+  return [
+    {
+      feature: "safe-defaults",
+      message: `These VMs have their own shutdown_grace: ${vms.join(", ")}.`,
+      remedy: `Set the cluster's shutdown_grace long enough for all, and remove theirs: ${commands.join(" && ")}`,
+    },
+  ];
+}

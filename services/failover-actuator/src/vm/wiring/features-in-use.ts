@@ -5,7 +5,7 @@ import { holdsInUse } from "../compat/disk-holds.ts";
 import { leaseGraceInUse } from "../compat/lease-grace.ts";
 import { libvirtToolsInUse } from "../compat/libvirt-tools.ts";
 import { releasesInUse } from "../compat/vm-release.ts";
-import { vmRulesInUse } from "../compat/vm-rules.ts";
+import { shutdownGraceInUse, vmRulesInUse } from "../compat/vm-rules.ts";
 import { webServersInUse } from "../compat/web-servers.ts";
 import { firmwareInUse } from "../firmware/commands.ts";
 import { gatedPortsInUse } from "../gates/port-marks.ts";
@@ -24,6 +24,7 @@ export function featuresInUse(components: VmComponents): FeatureInUse[] {
     ...reservedLunsInUse(definitions.storageConfig),
     ...storageKindsInUse(inventory, definitions),
     ...vmRulesInUse(components.config().machines),
+    ...shutdownGraceInUse(components.config().machines),
     ...libvirtToolsInUse(components.config().machines),
     ...leaseGraceInUse(components.vmLoop.cluster),
     ...holdsInUse(inventory),
