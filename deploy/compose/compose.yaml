@@ -15,6 +15,8 @@ services:
     environment:
       # Real-time scheduling and locked programs for the processes that renew leases.
       QUORATE_REAL_TIME: "${QUORATE_REAL_TIME:-yes}"
+      # The gate monitor has its own container, below.
+      QUORATE_GATE_MONITOR: container
     cap_drop: [ALL]
     cap_add:
       # Needed for addresses, nftables and resetting the sockets of a dead route.
@@ -69,3 +71,20 @@ services:
     logging:
       driver: json-file
       options: { max-size: 10m, max-file: "3" }
+  # Keeps fenced VMs cut off if nftables is flushed while the node is down. The node writes its program.
+  gate-monitor:
+    image: ${QUORATE_IMAGE:-quorate}
+    entrypoint: ["sh", "-c", 'until [ -e "$$0" ]; do sleep 1; done; exec perl "$$0"']
+    command: ["/run/quorate/gate-monitor/monitor.pl"]
+    network_mode: host
+    init: true
+    cap_drop: [ALL]
+    cap_add: [NET_ADMIN, SYS_NICE]
+    volumes:
+      - /run/quorate:/run/quorate
+    cpu_shares: 10240
+    oom_score_adj: -900
+    restart: always
+    logging:
+      driver: json-file
+      options: { max-size: 1m }

@@ -11,7 +11,8 @@ import type { StorageBed } from "./storage-bed.ts";
  */
 const IMAGE = `tar --create --directory=/ --exclude=etc/quorate bin lib lib64 etc --no-recursion tmp run var var/run |
   docker import --change 'ENV QUORATE_IN_CONTAINER=1' --change 'ENTRYPOINT ["/usr/bin/quorate"]' - quorate`;
-const OVERRIDE = "services: { node: { volumes: ['/usr:/usr:ro'], healthcheck: { interval: 24h } } }";
+const PROGRAMS = "volumes: ['/usr:/usr:ro']";
+const OVERRIDE = `services: { node: { ${PROGRAMS}, healthcheck: { interval: 24h } }, gate-monitor: { ${PROGRAMS} } }`;
 
 export async function moveIntoContainer(
   bed: StorageBed,

@@ -179,6 +179,8 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     // Docker treats the kill as deliberate and does not restart the container.
     expect(await cluster.inspect(master, ".State.Running")).toBe("false");
     await expectVm("was started again");
+    // The gate monitor has outlived the node's container.
+    expect((await cluster.host(master).run("ip rule")).includes("uidrange")).toBe(HAS_GUESTS);
     const [left, expectNextVm] = [await cluster.machines(master), await watchVm()];
     await cluster.host(master).type("docker compose up -d");
     expect((await cluster.converged()).term).toBeGreaterThan(term);
