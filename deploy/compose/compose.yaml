@@ -61,7 +61,7 @@ services:
     restart: always
     # The node needs time to hand over and leave; otherwise the others wait for a token. Moving its VMs to other hosts
     # takes longer. The node exits by itself within this period.
-    stop_grace_period: 15m
+    stop_grace_period: 28m
     healthcheck:
       test: ["CMD", "node", "/opt/quorate/healthy.mjs"]
       interval: 10s
