@@ -13,6 +13,21 @@ export function doubtsText(vm: string, doubts: readonly DiskDoubt[]): string {
   return `${vm} waits, because it may lose data if it starts from the wrong image. ${doubts.map(causeOf).join(" ")} ${choicesText(vm, doubts)}`;
 }
 
+/** How to end the doubts of a VM that is off. Those from an earlier definition are judged again by a start. */
+export function doubtsRemedy(record: VmRecord): string {
+  const doubts = doubtsOf(record);
+  return doubts.length === 0
+    ? `Start it, so that its host checks the images: quorate vm start ${quotedForShell(record.vm)}`
+    : `${doubts.map(causeOf).join(" ")} ${choicesText(record.vm, doubts)}`;
+}
+
+/** For a command that would drop the doubts of a VM that is off. Throws QuorateError. */
+export function refuseInDoubt(record: VmRecord): void {
+  if (record.diskDoubts === undefined) return;
+  const message = `It is in doubt which image has the newest data of ${record.vm}. Settle that first.`;
+  throw new QuorateError("UNSAFE", message, doubtsRemedy(record));
+}
+
 function causeOf({ target, cause, stored, other }: DiskDoubt): string {
   const [from, to] = [printable(stored), printable(other)];
   if (cause === "snapshot") return `Its disk ${target} is ${from}, but the overlay ${to} has newer data.`;

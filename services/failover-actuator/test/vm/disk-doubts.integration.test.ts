@@ -20,6 +20,9 @@ const choose = (...images: string[]) =>
 const untilWaiting = () =>
   until("it waits", () => four.logged.join().includes("VM_DISK_IN_DOUBT"), { details });
 
+const release = () =>
+  two.bus.request("failover-actuator", "machine-release", 2, { vm: "vm1", action: "check" }, 20_000);
+
 function change(edit: (xml: string) => string): void {
   const guest = two.libvirt.guests.get("vm1");
   if (guest !== undefined) guest.xml = edit(guest.xml);
@@ -90,4 +93,34 @@ it("restarts without the overlay whose merge had switched over", async () => {
   await choose(base);
   await until("it runs", () => two.isOpen(1) || four.isOpen(1), { details });
   expect(xmlOn(two) + xmlOn(four)).not.toContain(OVERLAY);
+});
+
+async function stopInDoubt(): Promise<void> {
+  await beginCopy();
+  two.libvirt.end("vm1");
+  await untilWaiting();
+  await two.bus.request(
+    "failover-actuator",
+    "machine-wish",
+    2,
+    { vm: "vm1", wanted: "stopped", prio: null, move: null },
+    20_000,
+  );
+  await until("it is stopped", () => heard()?.wanted === "stopped", { details });
+}
+
+it.each([["release", release]])("refuses to %s a stopped VM whose image is in doubt", async (_, command) => {
+  await stopInDoubt();
+  await expect(command()).rejects.toMatchObject({ code: "UNSAFE", hint: expect.stringContaining(COPY) });
+});
+
+it("keeps the cluster from going back to 1.1.0 until the image is chosen", async () => {
+  const inUse = async () => (await four.ask()).featuresInUse;
+  await beginCopy();
+  await loseHost();
+  await untilWaiting();
+  expect(await inUse()).toMatchObject([{ feature: "safe-defaults", remedy: expect.stringContaining(COPY) }]);
+  await choose(COPY);
+  await until("it runs", () => four.isOpen(1), { details });
+  await expect.poll(inUse, { timeout: 10_000 }).toEqual([]);
 });

@@ -1,5 +1,5 @@
 /** Handles `vm release` on the VM's host (ADR 81). */
-import { type Issuer, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
+import { type Issuer, QuorateError, quotedForShell, refuseInDoubt, type VmRecord } from "@quorate/contracts";
 import {
   afterCommand,
   dependenciesAfterRelease,
@@ -70,6 +70,8 @@ function ownRecord(deps: Deps, vm: string): VmRecord {
 }
 
 async function refuseToRelease(deps: Deps, record: VmRecord, parsed: VmDefinition): Promise<void> {
+  // libvirt goes on with the block job of a VM that runs.
+  if (record.released !== null) refuseInDoubt(record);
   const peers = { nodes: deps.otherNodes(), reports: deps.vmLoop.cluster.reports };
   refuseToHandBack(record, {
     uuid: parsed.uuid,

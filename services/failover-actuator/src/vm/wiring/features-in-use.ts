@@ -1,6 +1,7 @@
 import type { FeatureInUse } from "@quorate/contracts";
 import { recordsInUse } from "../commands/records-in-use.ts";
 import { namesWithSpacesInUse } from "../compat/blank-names.ts";
+import { doubtsInUse } from "../compat/disk-doubts.ts";
 import { holdsInUse } from "../compat/disk-holds.ts";
 import { leaseGraceInUse } from "../compat/lease-grace.ts";
 import { libvirtToolsInUse } from "../compat/libvirt-tools.ts";
@@ -27,6 +28,7 @@ export function featuresInUse(components: VmComponents): FeatureInUse[] {
     ...shutdownGraceInUse(components.config().machines),
     ...libvirtToolsInUse(components.config().machines),
     ...leaseGraceInUse(components.vmLoop.cluster),
+    ...doubtsInUse(inventory),
     ...holdsInUse(inventory),
     ...releasesInUse(inventory, components.vmLoop.cluster.nodes),
     ...firmwareInUse(components.firmware, inventory),
