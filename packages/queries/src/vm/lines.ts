@@ -302,7 +302,9 @@ function problemsOf(
     ...given,
     ...(record.started?.unprepared ?? []).map(unpreparedNote),
     ...(record.started?.removed ?? []),
-    ...(instance == null ? [] : (record.diskDoubts?.disks ?? []).map(mirrorNote)),
+    ...(instance == null || record.started?.hold !== undefined
+      ? []
+      : (record.diskDoubts?.disks ?? []).map(mirrorNote)),
   ];
 }
 
