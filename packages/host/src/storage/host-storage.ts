@@ -35,6 +35,8 @@ export type StorageHandover = Readonly<Record<string, string>>;
 /** Calls the drivers of the kinds that a VM uses. `StorageDriver` documents each call. */
 export class HostStorage {
   readonly #drivers: ReadonlyMap<string, StorageDriver>;
+  /** By VM, the files that it has opened since its start, with their real paths as far as those are known. */
+  readonly #opened = new Map<string, ReadonlyMap<string, string>>();
 
   constructor(drivers: ReadonlyMap<string, StorageDriver>) {
     this.#drivers = drivers;
@@ -143,14 +145,19 @@ export class HostStorage {
     for (const { driver, used } of this.#usedBy(vm)) {
       if (driver.realPaths === undefined) continue;
       const domain = parseDomain(live, "the running VM");
+      // After an answer that came too late, the definition has the link's path, which must still be resolved.
+      const before = this.#opened.get(vm.vm);
+      const isAdded = (path: string) =>
+        before?.has(path) === true || used.images.every((image) => image.path !== path);
       const added = [...disksOf(domain).values()]
         .flatMap(layersOf)
-        .filter(
-          ({ type, source }) => type === "file" && used.images.every(({ path }) => path !== pathOf(source)),
-        );
+        .filter(({ type, source }) => type === "file" && isAdded(pathOf(source)));
       const paths = added.map(({ source }) => pathOf(source));
-      const real = await driver.realPaths(used, paths);
-      if (real.size === 0) continue;
+      const found = await driver.realPaths(used, paths);
+      const real = new Map(paths.map((path) => [path, found.get(path) ?? before?.get(path) ?? path]));
+      if (real.size === 0) this.#opened.delete(vm.vm);
+      else this.#opened.set(vm.vm, real);
+      if (paths.every((path) => real.get(path) === path)) continue;
       for (const { source } of added) source.setAttribute("file", real.get(pathOf(source)) ?? pathOf(source));
       return domainText(domain);
     }

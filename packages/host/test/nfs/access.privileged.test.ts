@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, it } from "vitest";
+import { afterAll, expect, it, vi } from "vitest";
 import { readDefinition } from "../../src/definition/read-definition.ts";
 import { followDisks } from "../../src/definition/running-disks.ts";
 import { DEBIAN_LIBVIRT_USER, VM_USER_FIRST, VM_USER_LAST, vmUser } from "../../src/definition/vm-number.ts";
@@ -117,7 +117,19 @@ it.each([
   );
   const probe = { check: () => Promise.reject(new Error("no server")), close: () => Promise.resolve() };
   const driver = createNfsDriver({ host: { nowUs: monotonicNowUs }, probe }, join(root, "state"));
-  const resolved = await new HostStorage(new Map([["nfs", driver]])).withRealPaths({ vm: "web", xml }, live);
-  const { disks } = readDefinition(followDisks(xml, resolved, xml) ?? "", "web");
-  expect(disks).toMatchObject([{ source: `${real}/o`, kind }]);
+  const storage = new HostStorage(new Map([["nfs", driver]]));
+  const follow = async (ran: string) =>
+    followDisks(ran, await storage.withRealPaths({ vm: "web", xml: ran }, live), ran) ?? ran;
+  const resolved = await follow(xml);
+  expect(readDefinition(resolved, "web").disks).toMatchObject([{ source: `${real}/o`, kind }]);
+
+  // A mount that answers too late gives no paths.
+  const beSlow = () => vi.spyOn(driver, "realPaths").mockResolvedValueOnce(new Map());
+  beSlow();
+  expect.soft(await follow(resolved)).toBe(resolved);
+  await storage.withRealPaths({ vm: "web", xml }, xml);
+  beSlow();
+  const missed = await follow(xml);
+  expect(missed).not.toBe(resolved);
+  expect(readDefinition(await follow(missed), "web").disks).toMatchObject([{ source: `${real}/o`, kind }]);
 });
