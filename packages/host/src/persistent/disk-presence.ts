@@ -4,7 +4,7 @@ import { doubtsAbout } from "../definition/disk-doubts.ts";
 import { keepSnapshots } from "../definition/running-disks.ts";
 import { fileStampOf } from "../hypervisor/status-files.ts";
 import { FileProbe } from "../offers/system-facts.ts";
-import { newerImages } from "../storage/newer-images.ts";
+import { type FilesOfOthers, newerImages } from "../storage/newer-images.ts";
 import { listPhysicalVolumes, listVolumes } from "../storage/san/lvm.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { inHostMounts } from "../tools/host-mounts.ts";
@@ -108,8 +108,12 @@ export class DiskPresence {
     { diskDoubts, mayBeStale, chosenImages = [], overlayDirectories }: VmRecord,
     xml: string,
     prepared: string,
+    filesOfOthers: FilesOfOthers,
   ): Promise<DiskDoubt[]> {
-    const found = mayBeStale === true ? await newerImages(this.#context, prepared, overlayDirectories) : [];
+    const found =
+      mayBeStale === true
+        ? await newerImages(this.#context, prepared, overlayDirectories, filesOfOthers)
+        : [];
     const noted = doubtsAbout(xml, diskDoubts?.disks ?? []).filter(({ target }) =>
       found.every((each) => each.target !== target),
     );

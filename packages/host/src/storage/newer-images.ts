@@ -20,7 +20,7 @@ import { exportOf, privatePath } from "./nfs/exports.ts";
 
 /**
  * A snapshot ends the writes to the image below within this time after its overlay was created. So an image in use is
- * newer than its directory, which then is not listed: an NFS server may stall on the files of other VMs of a dead host.
+ * newer than its directory, which then is not listed.
  */
 const SNAPSHOT_TAKES_S = 600;
 /** libvirt's limit. It ends a chain that refers to itself. */
@@ -35,7 +35,11 @@ interface Survey {
   /** Where its overlays are likely to be. */
   readonly directories: readonly string[];
   readonly status: ReadonlyMap<string, FileStatus>;
+  readonly filesOfOthers: FilesOfOthers;
 }
+
+/** Returns the files that other VMs' definitions name. It is called only if a directory is listed. */
+export type FilesOfOthers = () => Promise<ReadonlySet<string>>;
 
 /**
  * `prepared` is the XML that libvirt is to start, and `earlier` has the directories of the VM's earlier overlays. Throws
@@ -45,6 +49,7 @@ export async function newerImages(
   context: HostContext,
   prepared: string,
   earlier: readonly string[] = [],
+  filesOfOthers: FilesOfOthers = () => Promise.resolve(new Set()),
 ): Promise<DiskDoubt[]> {
   const domain = parseDomain(prepared, "the definition");
   const disks = [...disksOf(domain)]
@@ -58,7 +63,9 @@ export async function newerImages(
   const directories = [...new Set([...paths.map((path) => posix.dirname(path)), ...earlier.map(ownPath)])];
   const user = vmUser(number);
   const files = new ImageFiles(context, user);
-  const survey = { files, user, directories, status: await files.statusOf([...paths, ...directories]) };
+  const status = await files.statusOf([...paths, ...directories]);
+  let foreign: ReturnType<FilesOfOthers> | undefined;
+  const survey = { files, user, directories, status, filesOfOthers: () => (foreign ??= filesOfOthers()) };
   const doubts = await Promise.all(disks.map(({ target, chain }) => doubtAbout(survey, target, chain)));
   return doubts.flatMap((doubt) => doubt ?? []);
 }
@@ -99,8 +106,13 @@ async function newestOverlays(survey: Survey, chain: readonly Layer[]): Promise<
   const changed = survey.directories.filter(
     (path) => (status.get(path)?.writtenAtS ?? 0) + SNAPSHOT_TAKES_S >= sinceS,
   );
+  if (changed.length === 0) return [];
+  // An NFS server may stall on the files of other VMs of a dead host.
+  const foreign = await survey.filesOfOthers();
   const listed = (await Promise.all(changed.map((path) => files.filesIn(path)))).flat();
-  const others = await files.statusOf(listed.filter((path) => !status.has(path)));
+  const others = await files.statusOf(
+    listed.filter((path) => !status.has(path) && !foreign.has(restoreDisks(path))),
+  );
   // Another VM's guest can write any header into a raw image.
   const own = new Map([...others].filter(([, { owner }]) => owner === user || !isVmUser(owner)));
   const newer = [...own]

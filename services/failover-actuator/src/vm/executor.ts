@@ -60,6 +60,7 @@ export interface VmDeps {
   likelyHolders(): readonly NodeId[];
   /** A VM's record, from any source that this host knows. */
   recordOf(vm: string): VmRecord | null;
+  filesOfOthers(vm: string): Promise<ReadonlySet<string>>;
   /** Whether this host has no unreleased record of the VM on disk. */
   isReleased(vm: string): boolean;
   identityOf(vm: string): ReturnType<typeof identityOf>;
@@ -367,7 +368,9 @@ async function start(
   const prepared = prepareDefinition(storage.withBackingImages(defined), { number });
   // A tool that restores or reverts the VM names the images itself.
   const disks =
-    step.record.onlyByTool === true ? [] : await deps.presence.doubtsBeforeStart(step.record, xml, prepared);
+    step.record.onlyByTool === true
+      ? []
+      : await deps.presence.doubtsBeforeStart(step.record, xml, prepared, () => deps.filesOfOthers(step.vm));
   if (disks.length > 0) {
     await deps.storage.leaveAfterEnd(step.vm, ["starting"]);
     return { kind: "disks-in-doubt", vm: step.vm, definition: step.record.definition, disks };

@@ -18,6 +18,7 @@ import { publishVmMessage } from "../messages.ts";
 import type { OfferWatch } from "../offers/offer-watch.ts";
 import type { GuardWatch } from "../outside/guard-watch.ts";
 import { OwnPauses } from "../pause-markers.ts";
+import { filesOfOthers } from "../storage/others-files.ts";
 import type { ReplicatedDisks } from "../replication/replicated-disks.ts";
 import { SettingsWatch } from "../settings.ts";
 import type { PortalWatch } from "../watchers/portal-watch.ts";
@@ -38,7 +39,7 @@ type Options = Omit<VmSubsystemOptions, "publishEvent">;
 
 interface Later {
   readonly vmLoop: VmsLoop;
-  readonly records: Pick<ClusterRecords, "commitGrace">;
+  readonly records: Pick<ClusterRecords, "commitGrace" | "definition">;
   readonly recordReconciler: Pick<RecordReconciler, "review">;
   readonly replicated: Pick<ReplicatedDisks, "switchOf" | "reported">;
   readonly firmware: FirmwareSync;
@@ -123,6 +124,13 @@ function createStepDeps(
     diskSwitchOf: (vm) => later().replicated.switchOf(vm),
     likelyHolders: otherNodes,
     recordOf: (vm) => later().vmLoop.inventory.recordOf(vm),
+    // It does not ask the hosts of those VMs, because a start must not wait for a dead one.
+    filesOfOthers: (vm) =>
+      filesOfOthers(
+        vm,
+        later().vmLoop.inventory.all(),
+        async (digest) => host.definitions.peek(digest)?.xml ?? (await later().records.definition(digest)),
+      ),
     isReleased: (vm) => later().vmLoop.host.vms[vm]?.saved?.released !== null,
     identityOf: (vm) => identityOf(later().vmLoop.host, vm, later().vmLoop.inventory.recordOf(vm)),
     inspected: (names) => later().domains.onInspected(names),
