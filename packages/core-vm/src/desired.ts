@@ -162,6 +162,7 @@ export function afterCreation(
     move: undefined,
     relocateAfterMs: undefined,
     ...((before ?? stored)?.record.failoverEnded === true && { failoverEnded: undefined }),
+    ...((before ?? stored) !== undefined && { lastRun: { node, withMib: 0 } }),
     ...(wasHandedBack && { handedBack: undefined }),
   };
   const settings = { ...reset, ...creation.settings };
@@ -182,6 +183,7 @@ function lasting(record: VmRecord) {
     applied: _a,
     mayHaveBooted: _b,
     mayBeStale: _m,
+    lastRun: _l,
     started,
     ...rest
   } = record;

@@ -38,6 +38,7 @@ export {
   settingsAfter,
   withDesired,
 } from "./desired.ts";
+export { lastRunIn } from "./last-run.ts";
 export { domainProblems, isAtWork, runningProblem, whyOutdated } from "./domains/findings.ts";
 export { matchDomains } from "./domains/leftovers.ts";
 export { type DomainsDeps, DomainsLoop, type DomainSources } from "./domains/loop.ts";

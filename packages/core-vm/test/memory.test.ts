@@ -1,4 +1,4 @@
-import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
+import type { NodeId, VmOrder, VmRecord, VmReport } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -6,7 +6,7 @@ import { type HostUse, nextHostUse, OPEN_POLICY, ownUseMib, planWithout } from "
 import { whyNotRestarted } from "../src/master/restart-check.ts";
 import { queryContext } from "../src/master/query-context.ts";
 import { plan, type PlanPolicy, type PlanVm } from "../src/planner/planner.ts";
-import { HostBench, OURS, recordAt } from "./support/host-bench.ts";
+import { HostBench, OURS, recordAt, run } from "./support/host-bench.ts";
 import { instance, MasterBench, OLD, record, withRunningVm } from "./support/master-bench.ts";
 import { described } from "./support/readers.ts";
 
@@ -28,18 +28,71 @@ function startedOnTwo(records: VmRecord[], policy: Partial<PlanPolicy> = {}, cha
 
 describe("a VM where it last ran", () => {
   const ran = (vm: string, change: Partial<VmRecord> = {}) =>
-    record({ vm, memoryMib: 600, vcpus: 8, released: { to: null, ranWithMib: 1200 }, ...change });
+    record({
+      vm,
+      memoryMib: 600,
+      vcpus: 8,
+      released: { to: null },
+      lastRun: { node: 2, withMib: 1200 },
+      ...change,
+    });
 
   it("is noted with the memory of all VMs that a power cut has ended", () => {
     const started = { definition: "", gated: true };
     const records = ["a", "b"].map((vm) => ({ ...recordAt(OURS), vm, memoryMib: 600, started }));
     const host = new HostBench([...records, { ...recordAt({ term: 0, number: 0 }), vm: "new" }]);
     host.run(35_000_000);
-    expect(host.reports.at(-1)?.records.map(({ released }) => released)).toEqual([
-      { to: null, ranWithMib: 1200 },
-      { to: null, ranWithMib: 1200 },
-      { to: null },
+    expect(host.reports.at(-1)?.records.map(({ lastRun }) => lastRun?.withMib)).toEqual([
+      1200,
+      1200,
+      undefined,
     ]);
+  });
+
+  it.each([
+    ["a run", {}, false, { node: 1, withMib: recordAt(OURS).memoryMib }],
+    ["a failed start", {}, true, { node: 2, withMib: 5 }],
+    ["a hold", { hold: { id: "h", node: 1 } }, false, { node: 2, withMib: 5 }],
+  ])("is noted correctly after %s on another host", (_, change, fails, lastRun) => {
+    const host = new HostBench();
+    if (fails) host.failing.add("start-copy");
+    host.run(1_200_000);
+    const ordered = { ...recordAt(OURS), lastRun: { node: 2, withMib: 5 }, ...change };
+    host.assign([{ ...run(), record: ordered } as VmOrder]);
+    host.run(300_000);
+    host.assign([{ kind: "destroy", vm: "a", owner: null, forget: false }]);
+    host.run(3_000_000);
+    expect(host.reports.at(-1)?.records).toMatchObject([{ released: { to: null }, lastRun }]);
+  });
+
+  it("is the host that its record names, not the one that has the record", () => {
+    expect(
+      startedOnTwo([ran("a", { lastRun: { node: 1, withMib: 1200 } })], {}, { hostUseMib: 500 }),
+    ).toEqual([]);
+    const master = new MasterBench({ policy: { ...OPEN_POLICY, memoryPercent: 1 } });
+    master.hosts.set(1, { copies: [], records: [ran("a")], change: {} });
+    master.replica();
+    master.advance(ALL);
+    expect(master.runsAt()).toEqual([2]);
+  });
+
+  it.each([
+    [OLD, { node: 2 }],
+    [
+      { term: 0, number: 0 },
+      { node: 2, withMib: 0 },
+    ],
+  ])("is passed to the next owner if the record of %j does not name it", (placement, lastRun) => {
+    const master = new MasterBench({ policy: { ...OPEN_POLICY, blocked: [2, 3] } });
+    master.hosts.set(2, {
+      copies: [],
+      records: [ran("a", { vcpus: 1, placement, lastRun: undefined })],
+      change: {},
+    });
+    master.replica();
+    master.advance(ALL);
+    const [order] = master.assignments.get(1)?.orders ?? [];
+    expect(order?.kind === "run" && order.record.lastRun).toEqual(lastRun);
   });
 
   it("starts beside the VMs that it ran with, whatever the limits and the host's own use", () => {
@@ -53,12 +106,12 @@ describe("a VM where it last ran", () => {
   });
 
   it("is refused if it has only taken turns with another VM", () => {
-    const alone = { released: { to: null, ranWithMib: 600 } };
+    const alone = { lastRun: { node: 2, withMib: 600 } };
     expect(startedOnTwo([ran("a", alone), ran("b", alone)])).toEqual(["a"]);
   });
 
   it("keeps the limit of 1.1.0 if that has released it, whereas a new VM is an arrival", () => {
-    const old = ran("a", { released: { to: null } });
+    const old = ran("a", { lastRun: undefined });
     expect(startedOnTwo([old], {}, { hostUseMib: 500 })).toEqual(["a"]);
     expect(startedOnTwo([{ ...old, placement: { term: 0, number: 0 } }], {}, { hostUseMib: 500 })).toEqual(
       [],

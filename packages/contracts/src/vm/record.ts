@@ -122,6 +122,11 @@ export const VmRecordSchema = z.object({
   handedBack: z.object({ process: z.string().nullable() }).optional(),
   /** The VM's last move. Older versions drop it. */
   moved: MoveMarkSchema.optional(),
+  /**
+   * The host of the guest's last run that has ended, and the most memory that the managed VMs there had together meanwhile. That
+   * is 0 if the guest has never run, and missing if it was not noted. 1.1.0 drops the field.
+   */
+  lastRun: z.object({ node: NodeIdSchema, withMib: z.int().min(0).optional() }).optional(),
   /** The last probe that the VM has passed on any host, as text. Older versions drop it. */
   passedProbe: z.string().optional(),
   /** Overrides `machines.relocate_after` for this VM. Null or missing: the cluster's value applies. */
@@ -214,8 +219,6 @@ export const VmRecordSchema = z.object({
     .object({
       to: PlacementNameSchema.nullable(),
       ranWith: z.string().optional(),
-      /** The most memory that the host's managed VMs had together while this one ran there. 1.1.0 drops it. */
-      ranWithMib: z.int().min(0).optional(),
       removed: z.array(z.string()).optional(),
     })
     .nullable(),

@@ -135,7 +135,7 @@ export interface VmFacts {
   movedTo: PlacementName | null;
   /** The placement that is reported as over, although its release could not be saved. */
   releasedUnsaved?: PlacementName;
-  /** What the record's next release gets as `ranWithMib`. */
+  /** The most memory that this host's VMs have had together while the placement's guest ran. */
   ranWithMib?: number | undefined;
   /** Only `starts_per_node` holds the start back. */
   isQueued?: boolean;

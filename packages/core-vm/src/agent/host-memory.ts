@@ -1,11 +1,8 @@
 /** Notes how much memory a VM has shared this host with, so that no limit keeps it from running so again (ADR 108). */
-import type { VmRecord } from "@quorate/contracts";
-import { runningSize } from "../placement.ts";
+import type { NodeId, VmRecord } from "@quorate/contracts";
+import { hasGuest } from "../last-run.ts";
+import { runningSize, samePlacement } from "../placement.ts";
 import type { VmFacts } from "./facts.ts";
-
-function hasGuest(record: VmRecord): boolean {
-  return record.released === null && record.started != null && record.started.hold === undefined;
-}
 
 export function guestMemoryMib(records: readonly VmRecord[]): number {
   return records.reduce((sum, record) => sum + (hasGuest(record) ? runningSize(record).memoryMib : 0), 0);
@@ -15,8 +12,16 @@ export function guestMemoryMib(records: readonly VmRecord[]): number {
 export function noteHostMemory(all: readonly VmFacts[]): void {
   const totalMib = guestMemoryMib(all.flatMap(({ record }) => record ?? []));
   for (const facts of all) {
-    const { record } = facts;
-    if (record !== null && hasGuest(record)) facts.ranWithMib = Math.max(facts.ranWithMib ?? 0, totalMib);
-    else if (record?.released !== null) facts.ranWithMib = record?.released.ranWithMib;
+    const { record, begun, instance } = facts;
+    if (record === null || !hasGuest(record)) delete facts.ranWithMib;
+    else if (!samePlacement(begun?.placement, record.placement) || instance?.state === "running")
+      facts.ranWithMib = Math.max(facts.ranWithMib ?? 0, totalMib);
   }
+}
+
+/** A hold or a failed start leaves the record's last run as it is. */
+export function lastRunAtRelease(node: NodeId, { record, ranWithMib }: VmFacts): Pick<VmRecord, "lastRun"> {
+  if (ranWithMib === undefined) return {};
+  const earlierMib = record?.lastRun?.node === node ? (record.lastRun.withMib ?? 0) : 0;
+  return { lastRun: { node, withMib: Math.max(earlierMib, ranWithMib) } };
 }

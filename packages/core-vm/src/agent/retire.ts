@@ -4,6 +4,7 @@ import { clearFailure, hasFailed, orderStep, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
 import { hasStep, killIfBlocked, killKey } from "./blocked.ts";
 import { markedForRelease } from "./disk-doubts.ts";
+import { lastRunAtRelease } from "./host-memory.ts";
 import { cancelMigration } from "./migration.ts";
 import { releasedMark } from "./move-mark.ts";
 import { instanceKey } from "./operations.ts";
@@ -122,15 +123,14 @@ export function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
   const ranWith = record.started?.arrivedWith ?? record.started?.definition ?? record.definition;
   const removed = record.started?.removed;
   const isChanged = facts.movedTo !== null && ranWith !== record.definition;
-  const { ranWithMib } = facts;
   const released = {
     to: facts.movedTo,
     ...(isChanged ? { ranWith, ...(removed && { removed }) } : {}),
-    ...(facts.movedTo === null && ranWithMib !== undefined && { ranWithMib }),
   };
   facts.record = {
     ...markedForRelease(context.state, facts, record),
     ...releasedMark(facts),
+    ...lastRunAtRelease(context.state.config.node, facts),
     started: null,
     released,
   };

@@ -1,5 +1,6 @@
 /** Derives each host's orders from the master's table. */
-import { comparePlacements, type NodeId, type VmId, type VmOrder } from "@quorate/contracts";
+import { comparePlacements, type NodeId, type VmId, type VmOrder, type VmRecord } from "@quorate/contracts";
+import { lastRunIn } from "../last-run.ts";
 import { isGivenUp, samePlacement, wantsInstance } from "../placement.ts";
 import { recordToOrder } from "./desired-holds.ts";
 import { hasArrived, instanceAt, isSameInstance, isSpent, newestRecord, recordAt } from "./queries.ts";
@@ -81,7 +82,15 @@ function ownerOrder(context: RelocatorContext, node: NodeId, entry: VmEntry): Vm
   const stays = entry.staysBehind ? { stays: true } : {};
   const marked = state.name !== "migrating" && isMarkedEverywhere(context, vm) ? { marked: true } : {};
   const fence = entry.fence === undefined ? {} : { fence: entry.fence };
-  return { kind: "run", vm, placement, record, waitUs: 0, ...fence, ...stays, ...marked };
+  const ordered = withLastRun(context, record);
+  return { kind: "run", vm, placement, record: ordered, waitUs: 0, ...fence, ...stays, ...marked };
+}
+
+/** The claim replaces the record that shows where the VM last ran, and may never lead to a run. */
+function withLastRun(context: RelocatorContext, record: VmRecord): VmRecord {
+  const newest = newestRecord(context, record.vm);
+  const isClaimed = samePlacement(record.placement, entryNamed(context, record.vm)?.placement);
+  return newest === null || isClaimed ? record : { ...record, lastRun: lastRunIn(newest) };
 }
 
 /** Whether the source may send the VM: the target is ready for it, or the migration began under an earlier master. */

@@ -19,6 +19,7 @@ import {
   waitsForUnreadDisks,
 } from "./disk-holds.ts";
 import { hugepagesOf, lacksOf, planWithFallback, withoutLacks } from "./requirements.ts";
+import { lastRunIn } from "../last-run.ts";
 import { limitMib } from "../planner/memory.ts";
 import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "../planner/planner.ts";
 import { waitsForReadmissionBlock } from "./readmission-block.ts";
@@ -315,13 +316,16 @@ export function planVmOf(
 
 export function lastRunOf(
   context: RelocatorContext,
-  { node, record }: StoredRecord,
+  stored: StoredRecord,
 ): Pick<PlanVm, "lastHost" | "ranWithMib"> {
+  const { node, withMib } = lastRunIn(stored);
+  if (withMib === 0) return { lastHost: node };
   // 1.1.0 has not noted the figure. Its VMs keep the limit under which they were started.
   const hostMib = reportOf(context, node)?.memoryMib ?? 0;
-  const earlierMib =
-    record.placement.term === 0 ? undefined : limitMib(hostMib, context.state.config.policy.memoryPercent);
-  return { lastHost: node, ranWithMib: record.released?.ranWithMib ?? earlierMib };
+  return {
+    lastHost: node,
+    ranWithMib: withMib ?? limitMib(hostMib, context.state.config.policy.memoryPercent),
+  };
 }
 
 /** Whether the host's disk takes no writes, so that it can store neither a claim nor a release. */

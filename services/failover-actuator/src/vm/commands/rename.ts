@@ -1,5 +1,5 @@
 import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
-import { domainStateOf, afterCommand, afterCreation, type StoredRecord } from "@quorate/core-vm";
+import { domainStateOf, afterCommand, afterCreation, lastRunIn, type StoredRecord } from "@quorate/core-vm";
 import { renameDefinition } from "@quorate/host";
 import { definitionDigest } from "@quorate/host/resources";
 import { type DecideDeps, isShuttingDown, refuseTaken } from "./cluster-define.ts";
@@ -58,7 +58,8 @@ export async function renameVm(deps: RenameDeps, request: { vm: VmId; to: VmId; 
     const replaces = [vm, ...refuseTaken(deps, parsed, node, others, vm)];
     const { prio, move, relocateAfterMs } = record;
     const derived = settingsOfDefinition({ digest: definitionDigest(xml), xml, parsed });
-    const settings = { vm: to, ...derived, wanted: "stopped" as const, prio, move, relocateAfterMs };
+    const kept = { prio, move, relocateAfterMs, lastRun: lastRunIn(old.current) };
+    const settings = { vm: to, ...derived, wanted: "stopped" as const, ...kept };
     const { stored, desired } = basisOf(deps, to, replica);
     return [
       { desired: afterCreation(stored, desired, { by, settings, node, replaces, renamedFrom: vm }), xml },
