@@ -66,11 +66,14 @@ export {
   type RefusedFile,
   readStateFile,
   refusedStateFiles,
+  reserveStateFile,
   setAside,
   loadStateFile,
+  writeReservedStateFile,
   writeStateFile,
   writeStateFileSync,
 } from "./storage/state-file.ts";
+export { removeReservedStateFile } from "./storage/spare-file.ts";
 export { TwoSlotStateFile } from "./storage/state-slots.ts";
 export { sweepTemporaries, writeFileDurably, writeFileDurablySync } from "./storage/durable-file.ts";
 export { type RevisionEntry, revisionEntryName, readRevisionHistory } from "./storage/revision-history.ts";

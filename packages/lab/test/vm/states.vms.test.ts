@@ -150,10 +150,26 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
     expect(await product.shell(4, `quorate why '${TINY}'`)).toContain("panicked");
   });
 
-  it("start elsewhere after a crash on a host whose state disk is full, which can then be drained", async () => {
+  it("start again on a host whose state disk is full", async () => {
+    writeFileSync(join(guestImageDirectory(product.lab.record()), "local.xml"), tinyDomainXml("local", 4));
+    await product.shell(
+      8,
+      `cd ${DEFINITION_DIRECTORY} && truncate -s 1M local.raw && chmod 666 local.raw && quorate vm define /var/lib/quorate-guests/local.xml`,
+    );
+    await expect.poll(() => lineOf("local"), POLL).toMatchObject({ state: "running", node: 8 });
+    await product.shell(8, FILL_DISK);
+    await crashAndReturn(8, "local");
+    await product.shell(8, `${FREE_DISK}; quorate vm stop --force local`);
+  });
+
+  it("start elsewhere after a crash on a host that cannot write its records, which can then be drained", async () => {
     await product.shell(8, `quorate vm define --node 8 ${DEFINITION_DIRECTORY}/vm1.xml`);
     await expect.poll(() => lineOf("vm1"), POLL).toMatchObject({ state: "running", node: 8 });
-    await product.shell(8, `${FILL_DISK}; kill -KILL "$(cat /run/libvirt/qemu/vm1.pid)"`);
+    // A file system that copies on write has no use for the spare either.
+    await product.shell(
+      8,
+      `rm /var/lib/quorate/machines/records.state.spare?; ${FILL_DISK}; kill -KILL "$(cat /run/libvirt/qemu/vm1.pid)"`,
+    );
     const elsewhere = { state: "running", node: expect.toBeOneOf([2, 4]) };
     await expect.poll(() => lineOf("vm1"), POLL).toMatchObject(elsewhere);
     await product.shell(4, "quorate node drain 8 --for 1h");
@@ -184,6 +200,10 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
     const before = await id();
     await product.shell(8, 'kill -KILL "$(cat /run/libvirt/qemu/huge.pid)"');
     await expect.poll(async () => ["", before].includes(await id()), POLL).toBe(false);
+    await product.shell(4, "quorate vm stop --force huge");
+    await expect.poll(() => lineOf("huge"), POLL).toMatchObject({ state: "stopped" });
+    await product.shell(4, "quorate vm rename huge large && quorate vm start large");
+    await expect.poll(() => lineOf("large"), POLL).toMatchObject({ state: "running", node: 8 });
     await product.shell(4, "quorate config set memory_percent=default");
   });
 
@@ -202,6 +222,14 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
 async function lineOf(vm: string) {
   const { code, stdout } = await product.quorate(4, "vm", "show", vm, "--json");
   return code === 0 ? LineSchema.parse(JSON.parse(stdout)) : null;
+}
+
+async function crashAndReturn(node: number, vm: string): Promise<void> {
+  const id = async () => (await product.shell(node, `virsh -q domid ${vm} || true`)).trim();
+  const before = await id();
+  await product.shell(node, `kill -KILL "$(cat /run/libvirt/qemu/${vm}.pid)"`);
+  await expect.poll(async () => ["", before].includes(await id()), POLL).toBe(false);
+  await expect.poll(() => lineOf(vm), POLL).toMatchObject({ state: "running", node });
 }
 
 function writePort(portAndValue: string): Promise<string> {

@@ -12,6 +12,7 @@ import { dirname, join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import type { z } from "zod";
 import { sweepTemporaries, writeFailure, writeFileDurably, writeFileDurablySync } from "./durable-file.ts";
+import { isOutOfSpace, keepSpare, replaceBySpare } from "./spare-file.ts";
 import { isInSlots, readSlots } from "./state-slots.ts";
 
 /**
@@ -23,13 +24,19 @@ const HEADER = /^quorate-state 1 sha256=([0-9a-f]{64})\n/;
 const HEADER_BYTES = "quorate-state 1 sha256=".length + 64 + 1;
 const OTHER_FORMAT = /^quorate-state (\d+) /;
 const REFUSED_SUFFIX = ".refused";
+const BLOCK_BYTES = 4096;
 
 function sha256(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex");
 }
 
 function encode(state: unknown): string {
-  const body = `${JSON.stringify(state)}\n`;
+  return padded(JSON.stringify(state), 0);
+}
+
+/** Blanks fill the file up to `bytes`. They are part of the JSON, so every version reads it. */
+function padded(json: string, bytes: number): string {
+  const body = `${json}${" ".repeat(Math.max(0, bytes - HEADER_BYTES - Buffer.byteLength(json) - 1))}\n`;
   return `quorate-state 1 sha256=${sha256(Buffer.from(body))}\n${body}`;
 }
 
@@ -211,6 +218,40 @@ function whyRefused(path: string, bytes: Buffer): QuorateError {
 /** Makes `state` durable, then resolves. Throws QuorateError DISK_FULL. */
 export async function writeStateFile(path: string, state: unknown): Promise<void> {
   await writeFileDurably(path, encode(state), { mode: 0o600 });
+}
+
+/** The size at which a file has room for its content to grow by half. */
+function roomFor(json: string): number {
+  return (Math.ceil((1.5 * Buffer.byteLength(json)) / BLOCK_BYTES) + 1) * BLOCK_BYTES;
+}
+
+/**
+ * Like `writeStateFile`, but later writes also succeed on a full disk, unless its file system copies on write. Writes of one
+ * file must not overlap.
+ */
+export async function writeReservedStateFile(path: string, state: unknown): Promise<void> {
+  const json = JSON.stringify(state);
+  try {
+    await writeFileDurably(path, padded(json, roomFor(json)));
+  } catch (error) {
+    if (isOutOfSpace(error) && (await replaceBySpare(path, (bytes) => padded(json, bytes)))) return;
+    throw error;
+  }
+  await keepSpare(path, roomFor(json));
+}
+
+/** Gives a file that `writeStateFile` has written the reserve of `writeReservedStateFile`, if the disk allows. */
+export async function reserveStateFile(path: string): Promise<void> {
+  try {
+    const content = readSettled(path);
+    if (content === null) return;
+    const bytes = roomFor(JSON.stringify(content.state));
+    if (statSync(path).size < bytes) await writeReservedStateFile(path, content.state);
+    else await keepSpare(path, bytes);
+  } catch (error) {
+    // The file's next read or write reports that.
+    if (!(error instanceof QuorateError)) throw error;
+  }
 }
 
 /**

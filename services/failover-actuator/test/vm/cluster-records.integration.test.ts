@@ -74,7 +74,8 @@ it.each([
     writeFileSync(variables, "boot order");
     const xml = definitionOf("vm1", 1).replace("<devices>", "<os firmware='efi'/><devices>");
     await expect(slave.define("vm1", 1, xml)).rejects.toMatchObject({ code });
-    expect(readdirSync(join(slave.stateDir, "machines/firmware"))).toHaveLength(files);
+    // Each file has a spare.
+    expect(readdirSync(join(slave.stateDir, "machines/firmware"))).toHaveLength(2 * files);
     expect(slave.components.firmware.store.entries.map(({ uuid }) => uuid)).toEqual(
       files > 0 ? [uuidOf(1)] : [],
     );

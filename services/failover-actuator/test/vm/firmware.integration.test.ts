@@ -119,6 +119,24 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     expect(filesOf(four.state("vm1") === "running" ? four : eight)).toEqual(["last", "last"]);
   });
 
+  it("are not replaced by older ones that a full disk still has", async () => {
+    const { firmware } = two.components;
+    // A file cannot be renamed onto a directory.
+    const { store } = firmware;
+    const read = vi.spyOn(store, "read").mockReturnValue(store.read(uuidOf(1)));
+    const file = join(two.stateDir, "machines/firmware", `${uuidOf(1)}.state`);
+    rmSync(file);
+    mkdirSync(file);
+    write(two, "last");
+    await stop(two, "stopped");
+    const install = () => firmware.install(withFirmware(1), { term: 9, number: 1 });
+    await expect(install()).rejects.toMatchObject({ code: "DISK_FULL" });
+    rmSync(file, { recursive: true });
+    read.mockRestore();
+    await install();
+    expect(filesOf(two)).toEqual(["last", "last"]);
+  });
+
   it("make a stopping host wait while no other host has the last write", async () => {
     const body = { vm: "vm1", wanted: null, prio: null, move: "restart" as const };
     await two.bus.request("failover-actuator", "machine-wish", 2, body, 30_000);

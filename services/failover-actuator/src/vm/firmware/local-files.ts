@@ -103,6 +103,9 @@ export class LocalFiles {
     const { uuid, vm, files } = firmware;
     await this.#disk.stamps(files);
     await this.#captureEarlierRun(firmware);
+    // The stored files would replace newer ones that the disk has not taken.
+    const unwritten = this.#store.unwritten(uuid);
+    if (unwritten !== null) await this.#store.put(unwritten);
     const { read, problem } = await this.#readAll(files, false);
     const stored = this.#store.read(uuid)?.files;
     // A file that was never stored, such as one that is too large, is left to libvirt.

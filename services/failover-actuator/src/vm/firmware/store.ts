@@ -1,4 +1,4 @@
-import { mkdir, readdir, rm } from "node:fs/promises";
+import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import {
@@ -11,7 +11,13 @@ import {
   QuorateError,
 } from "@quorate/contracts";
 import { serialQueue } from "@quorate/contracts/jobs";
-import { readStateFile, sweepTemporaries, writeStateFile } from "@quorate/runtime";
+import {
+  readStateFile,
+  removeReservedStateFile,
+  reserveStateFile,
+  sweepTemporaries,
+  writeReservedStateFile,
+} from "@quorate/runtime";
 import { isNewer } from "./rules.ts";
 
 type Header = FirmwareEntry & { readonly files: readonly Omit<FirmwareContent, "gzip">[] };
@@ -137,6 +143,9 @@ export class FirmwareStore {
       // This process also renews the gates, so it yields to the event loop after each file.
       await yieldToEventLoop();
     }
+    // A start on a full disk rewrites these, and 1.1.0 has left them without a reserve.
+    for (const uuid of this.#claims.keys())
+      for (const kind of ["state", "claim"]) await reserveStateFile(join(this.#directory, `${uuid}.${kind}`));
   }
 
   #note({ files, ...entry }: FirmwareState): void {
@@ -158,10 +167,12 @@ export class FirmwareStore {
   async #write(name: string, content: unknown): Promise<void> {
     // If this fails, the write fails too and reports the cause.
     await mkdir(this.#directory, { recursive: true, mode: 0o700 }).catch(() => null);
-    await writeStateFile(join(this.#directory, name), content);
+    await writeReservedStateFile(join(this.#directory, name), content);
   }
 
   #writeOrRemove(name: string, content: FirmwareState | FirmwareClaim | null): Promise<void> {
-    return content === null ? rm(join(this.#directory, name), { force: true }) : this.#write(name, content);
+    return content === null
+      ? removeReservedStateFile(join(this.#directory, name))
+      : this.#write(name, content);
   }
 }

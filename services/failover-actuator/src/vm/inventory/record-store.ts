@@ -17,7 +17,9 @@ import {
   type Logger,
   readStateFile,
   loadStateFile,
+  reserveStateFile,
   writeFileDurably,
+  writeReservedStateFile,
   writeStateFile,
 } from "@quorate/runtime";
 import { definitionDigest } from "@quorate/host/resources";
@@ -62,7 +64,10 @@ export class RecordStore {
     const incarnationState = { incarnation, firmwareUnsavedUntil, verifyingSince };
     return {
       ...incarnationState,
-      written: writeStateFile(path, { ...incarnationState, permitsStarts: true }),
+      // 1.1.0 has left the records without a reserve, and they may not change before the disk is full.
+      written: reserveStateFile(join(this.#directory, "records.state")).then(() =>
+        writeReservedStateFile(path, { ...incarnationState, permitsStarts: true }),
+      ),
     };
   }
 
@@ -91,7 +96,7 @@ export class RecordStore {
   /** The write is durable when it resolves. Throws QuorateError DISK_FULL. */
   async writeRecords({ records, marks, arrivals, coversWatchdog }: VmInventory): Promise<void> {
     const forgotten = records.filter(isForgottenWithBlanks);
-    await writeStateFile(join(this.#directory, "records.state"), {
+    await writeReservedStateFile(join(this.#directory, "records.state"), {
       records: records.filter((record) => !isForgottenWithBlanks(record)),
       ...(marks && { marks }),
       ...(arrivals && { arrivals }),
