@@ -2,7 +2,7 @@ import { mentioning } from "@quorate/testing";
 import { receivedCode } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { type HostBench, OURS, recordAt, run, running } from "./support/host-bench.ts";
-import { OLD, record, withRunningVm } from "./support/master-bench.ts";
+import { MasterBench, OLD, record, withRunningVm } from "./support/master-bench.ts";
 
 const ALL = [1, 2, 3];
 
@@ -117,4 +117,17 @@ describe("the master, when a VM has crashed on such a host", () => {
       mentioning("node 2", "crashed", "disk", "another host"),
     );
   });
+});
+
+it("gives a host with a full disk its VM with a local disk, and no other", () => {
+  const master = new MasterBench();
+  const released = { to: null };
+  const records = [record({ storage: "local", released }), record({ vm: "b", released })];
+  master.hosts.set(2, { copies: [], records, change: {} });
+  master.unwell = [{ node: 2, writes: false }];
+  master.replica();
+  const placedOn = (vm: string) => master.state.masterState?.table[vm]?.state.owner;
+  master.advance([1, 2, 3], 5_000_000);
+  expect([placedOn("a"), placedOn("b")]).toEqual([2, expect.toBeOneOf([1, 3])]);
+  expect(master.state.masterState?.table["a"]?.failures).toBe(0);
 });

@@ -102,8 +102,8 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
   if (isRetry && waitsUntil(context, (masterState.plannedAtUs ?? 0) + REPLAN_US)) return;
   masterState.plannedAtUs = context.nowUs;
   const { placed, left } = isForecast
-    ? planFor(context, waiting)
-    : planWithFallback(context, waiting, (vms) => planFor(context, vms));
+    ? planStarts(context, waiting)
+    : planWithFallback(context, waiting, (vms) => planStarts(context, vms));
   for (const vm of [...waiting].sort(comparePriority)) {
     const entry = masterState.table[vm.vm];
     const node = placed.get(vm.vm);
@@ -119,6 +119,18 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
       block(context, vm.vm, ...explainNoHost(context, vm.vm, reason.message));
     }
   }
+}
+
+/** A host with a full disk is offered only its VMs with local disks, whose claims its reserve may take (ADR 108). */
+function planStarts(context: RelocatorContext, vms: readonly PlanVm[]): Plan {
+  const isLocal = ({ vm }: PlanVm) => newestRecord(context, vm)?.record.storage === "local";
+  const full = vms
+    .flatMap((vm) => (isLocal(vm) ? (vm.only ?? context.nodes) : []))
+    .filter((node) => lacksDisk(context, node) && reportOf(context, node)?.unsavedReleases === undefined);
+  if (full.length === 0) return planFor(context, vms);
+  const elsewhere = (vm: PlanVm) => (vm.only ?? context.nodes).filter((node) => !full.includes(node));
+  const bound = vms.map((vm) => (isLocal(vm) ? vm : { ...vm, only: elsewhere(vm) }));
+  return planFor(context, bound, candidateNodes(context, full));
 }
 
 /**
@@ -202,11 +214,11 @@ function mayBePlaced(context: RelocatorContext, entry: VmEntry, newest: StoredRe
 }
 
 /** Returns the members that have answered, are neither fenced nor stopping, and have a working hypervisor and disk. */
-export function candidateNodes(context: RelocatorContext): PlanNode[] {
+export function candidateNodes(context: RelocatorContext, evenIfFull: readonly NodeId[] = []): PlanNode[] {
   return context.quorumStatus.members.flatMap((node) => {
     const report = reportOf(context, node);
     if (report === null || report.hypervisorSilent === true || isFenced(context, node)) return [];
-    if (isLeaving(context, node) || lacksDisk(context, node)) return [];
+    if (isLeaving(context, node) || (lacksDisk(context, node) && !evenIfFull.includes(node))) return [];
     const hugepages = context.state.hugepages?.free[node];
     const { table } = context.masterState;
     // A domain may be called `constructor`.

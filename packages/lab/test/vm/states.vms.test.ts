@@ -150,7 +150,7 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
     expect(await product.shell(4, `quorate why '${TINY}'`)).toContain("panicked");
   });
 
-  it("start again on a host whose state disk is full", async () => {
+  it("start again on a host whose state disk is full, also after the failover-actuator has restarted", async () => {
     writeFileSync(join(guestImageDirectory(product.lab.record()), "local.xml"), tinyDomainXml("local", 4));
     await product.shell(
       8,
@@ -158,8 +158,12 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
     );
     await expect.poll(() => lineOf("local"), POLL).toMatchObject({ state: "running", node: 8 });
     await product.shell(8, FILL_DISK);
+    await product.until(8, ({ degraded }) => degraded.some(({ code }) => code === "DISK_FULL"));
+    await crashAndReturn(8, "local");
+    await product.lab.signalNamed(8, "failover-actuator", "SIGKILL");
     await crashAndReturn(8, "local");
     await product.shell(8, `${FREE_DISK}; quorate vm stop --force local`);
+    await product.until(8, ({ degraded }) => degraded.every(({ code }) => code !== "DISK_FULL"));
   });
 
   it("start elsewhere after a crash on a host that cannot write its records, which can then be drained", async () => {

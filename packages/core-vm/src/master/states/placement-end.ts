@@ -52,7 +52,10 @@ export function watchPlacement(context: RelocatorContext, entry: OwnedEntry): Pl
     return { why: (failure?.message ?? "It ended.") + disk, code: failure?.code };
   }
   if (!isClaimed && hasAcceptedStop(context, entry)) return { why: "It was stopped before its start." };
-  if (!isClaimed && lacksDisk(context, owner)) return { why: "The disk of that host is not writable." };
+  // No other host could take a VM with a local disk, and this one may still store the claim.
+  const isLocal = newestRecord(context, vm)?.record.storage === "local";
+  if (!isLocal && !isClaimed && lacksDisk(context, owner))
+    return { why: "The disk of that host is not writable." };
   const since = Math.max(entry.givenAtUs, entry.notBeforeUs, context.masterState.sinceUs);
   return waitsUntil(context, since + START_LIMIT_US) ? null : { why: "It was not started in time." };
 }
