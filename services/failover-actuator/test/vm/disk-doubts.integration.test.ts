@@ -22,6 +22,8 @@ const untilWaiting = () =>
 
 const release = () =>
   two.bus.request("failover-actuator", "machine-release", 2, { vm: "vm1", action: "check" }, 20_000);
+const rename = () =>
+  two.bus.request("failover-actuator", "machine-rename", 2, { vm: "vm1", to: "vm2" }, 20_000);
 
 function change(edit: (xml: string) => string): void {
   const guest = two.libvirt.guests.get("vm1");
@@ -109,7 +111,10 @@ async function stopInDoubt(): Promise<void> {
   await until("it is stopped", () => heard()?.wanted === "stopped", { details });
 }
 
-it.each([["release", release]])("refuses to %s a stopped VM whose image is in doubt", async (_, command) => {
+it.each([
+  ["release", release],
+  ["rename", rename],
+])("refuses to %s a stopped VM whose image is in doubt", async (_, command) => {
   await stopInDoubt();
   await expect(command()).rejects.toMatchObject({ code: "UNSAFE", hint: expect.stringContaining(COPY) });
 });
@@ -123,4 +128,14 @@ it("keeps the cluster from going back to 1.1.0 until the image is chosen", async
   await choose(COPY);
   await until("it runs", () => four.isOpen(1), { details });
   await expect.poll(inUse, { timeout: 10_000 }).toEqual([]);
+});
+
+it("has the images examined at the next start under a new name too", async () => {
+  await stopInDoubt();
+  await choose(COPY);
+  await until("it is chosen", () => heard()?.chosenImages !== undefined, { details });
+  await rename();
+  const renamed = () => four.components.vmLoop.inventory.recordOf("vm2");
+  await until("it is renamed", () => renamed() !== null, { details });
+  expect(renamed()).toMatchObject({ mayBeStale: true, chosenImages: [COPY] });
 });

@@ -1,4 +1,11 @@
-import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
+import {
+  type Issuer,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+  refuseInDoubt,
+  type VmId,
+} from "@quorate/contracts";
 import { domainStateOf, afterCommand, afterCreation, lastRunIn, type StoredRecord } from "@quorate/core-vm";
 import { renameDefinition } from "@quorate/host";
 import { definitionDigest } from "@quorate/host/resources";
@@ -45,6 +52,7 @@ export async function renameVm(deps: RenameDeps, request: { vm: VmId; to: VmId; 
     if (old.current === undefined || isGone(vm)) throw unknownVm(vm);
     const { node, record } = old.current;
     refuseRunning(deps, old.current);
+    refuseInDoubt(record);
     const before = await deps.definitions.get(record.definition, [node, ...deps.otherNodes()]);
     const movesVariables = await canMoveVariables(deps.firmware, before.xml);
     const xml = renameDefinition(before.xml, to, { movesVariables });
@@ -56,10 +64,11 @@ export async function renameVm(deps: RenameDeps, request: { vm: VmId; to: VmId; 
         "Choose another name.",
       );
     const replaces = [vm, ...refuseTaken(deps, parsed, node, others, vm)];
-    const { prio, move, relocateAfterMs } = record;
+    const { prio, move, relocateAfterMs, mayBeStale, chosenImages, overlayDirectories } = record;
     const derived = settingsOfDefinition({ digest: definitionDigest(xml), xml, parsed });
     const kept = { prio, move, relocateAfterMs, lastRun: lastRunIn(old.current) };
-    const settings = { vm: to, ...derived, wanted: "stopped" as const, ...kept };
+    const images = { mayBeStale, chosenImages, overlayDirectories };
+    const settings = { vm: to, ...derived, wanted: "stopped" as const, ...kept, ...images };
     const { stored, desired } = basisOf(deps, to, replica);
     return [
       { desired: afterCreation(stored, desired, { by, settings, node, replaces, renamedFrom: vm }), xml },
