@@ -2,6 +2,7 @@ import type { NodeId, VmOrder, VmRecord, VmReport } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { guestMemoryMib } from "../src/agent/host-memory.ts";
 import { type HostUse, nextHostUse, OPEN_POLICY, ownUseMib, planWithout } from "../src/index.ts";
 import { whyNotRestarted } from "../src/master/restart-check.ts";
 import { queryContext } from "../src/master/query-context.ts";
@@ -63,6 +64,23 @@ describe("a VM where it last ran", () => {
     host.assign([{ kind: "destroy", vm: "a", owner: null, forget: false }]);
     host.run(3_000_000);
     expect(host.reports.at(-1)?.records).toMatchObject([{ released: { to: null }, lastRun }]);
+  });
+
+  it("is not noted with the memory of a definition that has never run", () => {
+    const host = new HostBench();
+    host.run(1_200_000);
+    host.assign([run()]);
+    host.run(300_000);
+    const { started: _started, ...defined } = recordAt(OURS);
+    for (const memoryMib of [4_000_000, 5_000_000])
+      host.input({ kind: "define", record: { ...defined, memoryMib } });
+    host.run(300_000);
+    expect(guestMemoryMib(host.reports.at(-1)?.records ?? [])).toBe(defined.memoryMib);
+    host.assign([{ kind: "destroy", vm: "a", owner: null, forget: false }]);
+    host.run(3_000_000);
+    expect(host.reports.at(-1)?.records).toMatchObject([
+      { memoryMib: 5_000_000, lastRun: { withMib: defined.memoryMib } },
+    ]);
   });
 
   it("is the host that its record names, not the one that has the record", () => {

@@ -177,6 +177,8 @@ export const VmRecordSchema = z.object({
       arrivedWith: z.string().optional(),
       /** The instance's memory and CPUs, if it has more than its next start will give it. */
       size: z.object({ memoryMib: z.int().min(0), vcpus: z.int().min(0) }).optional(),
+      /** The instance's memory, if the definition has been given more since the start. */
+      memoryBeforeMib: z.int().min(0).optional(),
     })
     .nullable()
     .optional(),

@@ -4,8 +4,18 @@ import { hasGuest } from "../last-run.ts";
 import { runningSize, samePlacement } from "../placement.ts";
 import type { VmFacts } from "./facts.ts";
 
+function instanceMib(record: VmRecord): number {
+  return record.started?.memoryBeforeMib ?? runningSize(record).memoryMib;
+}
+
 export function guestMemoryMib(records: readonly VmRecord[]): number {
-  return records.reduce((sum, record) => sum + (hasGuest(record) ? runningSize(record).memoryMib : 0), 0);
+  return records.reduce((sum, record) => sum + (hasGuest(record) ? instanceMib(record) : 0), 0);
+}
+
+/** A running VM that is redefined with more memory has not run with that, and so has no right to it. */
+export function startedAfterRedefinition(record: VmRecord, memoryMib: number): Pick<VmRecord, "started"> {
+  if (record.started == null || memoryMib <= instanceMib(record)) return {};
+  return { started: { ...record.started, memoryBeforeMib: instanceMib(record) } };
 }
 
 /** After a power cut, the records that are not released yet are those of the VMs that ran together. */

@@ -35,7 +35,9 @@ export function followRunning(context: VmContext, { vm, seen, next, started, too
   // The comparison is outdated if the VM was redefined, ended or given away meanwhile. It will be repeated.
   if (record.definition !== seen.definition || (record.started?.definition ?? null) !== seen.started) return;
   if (!samePlacement(facts.instance?.placement, record.placement)) return;
-  facts.record = { ...record, ...next, started, revision: record.revision + 1 };
+  const { memoryBeforeMib } = record.started ?? {};
+  const noted = { ...started, ...(memoryBeforeMib !== undefined && { memoryBeforeMib }) };
+  facts.record = { ...record, ...next, started: noted, revision: record.revision + 1 };
   // A choice that came too late must not apply to a later doubt.
   delete facts.record.chosenImages;
   if (isGated(record) && !isGated(facts.record)) facts.record.failoverEnded = true;

@@ -16,6 +16,7 @@ import { takeVmOutcome } from "./apply.ts";
 import { takeExtensions } from "./extensions.ts";
 import { setIdleVmsAside } from "./idle.ts";
 import { planInspection } from "./inspection.ts";
+import { startedAfterRedefinition } from "./host-memory.ts";
 import { planInstances } from "./instances.ts";
 import { confirmGrace, setGrace } from "./lease-grace.ts";
 import { noteLapses, planGates } from "./gates.ts";
@@ -336,7 +337,8 @@ function define(context: VmContext, { record: requested, after = null, running }
     if (adoptDomain(context, requested.vm, placement)) facts.wasOut = state.grant?.out === true;
     return;
   }
-  facts.record = { ...record, ...requested, revision: record.revision + 1 };
+  const started = startedAfterRedefinition(record, requested.memoryMib);
+  facts.record = { ...record, ...requested, ...started, revision: record.revision + 1 };
   if (facts.stop !== undefined && requested.wanted === "running")
     facts.record.restartsAfter = record.placement;
 }
