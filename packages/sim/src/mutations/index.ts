@@ -3,6 +3,7 @@ import { DISK_DOUBT_GUARDS } from "./disk-doubts.ts";
 import { COMMAND_GUARDS } from "./commands.ts";
 import { DISKS } from "./disks.ts";
 import { EXTENSION_GUARDS } from "./extensions.ts";
+import { FENCE_STATE_GUARDS } from "./fence-states.ts";
 import { FULL_DISK_GUARDS } from "./full-disks.ts";
 import { GATES } from "./gates.ts";
 import { HEARTBEATS } from "./heartbeats.ts";
@@ -44,6 +45,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...STAYING,
   ...UNPROTECTED,
   ...LEASE_GRACE_GUARDS,
+  ...FENCE_STATE_GUARDS,
   ...MIGRATION_GUARDS,
   ...STORAGE_GUARDS,
   ...FULL_DISK_GUARDS,

@@ -15,6 +15,7 @@ const CASE_FILES: Record<string, string> = {
   "record-cases": "packages/core-vm/test/support/record-cases.ts",
   "unmanaged-cases": "packages/core-vm/test/support/unmanaged-cases.ts",
   "tool-start-cases": "packages/core-vm/test/support/tool-start-cases.ts",
+  "fence-state-cases": "packages/core-vm/test/support/fence-state-cases.ts",
   "attached-nic-cases": "packages/host/test/definition/attached-nic-cases.ts",
   "encryption-cases": "packages/core-vm/test/replication/support/encryption-cases.ts",
   "extension-cases": "packages/core-failover/test/extension-cases.ts",
