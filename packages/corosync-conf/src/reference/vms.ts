@@ -47,7 +47,7 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     formula:
       "A VM of a fenced host starts elsewhere no sooner than this after the host was fenced. The default is what two switches and an array's queue may hold back, ten times over; bytes that the host itself still holds never leave it.",
     tradeOff:
-      "Longer, each relocation takes that much longer. Shorter than what the network and the array really hold back, a late write may overtake the new copy's.",
+      "Longer, each relocation takes that much longer. Shorter than what the network and the array really hold back, a late write may overtake the new copy's. Below the default, the gate monitor may also be too late after a flush of nftables.",
   },
   {
     section: "machines",

@@ -35,6 +35,7 @@ export interface MonitorClient {
 
 const RETRY_MS = 50;
 const START_ATTEMPTS = 100;
+const END_ATTEMPTS = 3;
 const END_TIMEOUT_MS = 10_000;
 
 /** The unit outlives the node's, and is not stopped before the VMs at a shutdown. */
@@ -97,20 +98,23 @@ export class GateMonitor {
   /** Makes the monitor connect every VM that it has isolated again, and end. Throws QuorateError. */
   async end(): Promise<void> {
     this.disconnect();
-    // A monitor that was stopped has left this file, and its VMs isolated.
-    const hasState = existsSync(join(this.#directory, "state"));
-    const socket = hasState ? await this.#reach({ isStartedByOthers: false }) : await this.#open();
-    if (socket === null) return;
-    socket.resume().write("end\n");
-    const isClosed = new Promise((resolve) => socket.once("close", () => resolve(true)));
-    const hasEnded = await Promise.race([isClosed, delay(END_TIMEOUT_MS, false, { ref: false })]);
-    socket.destroy();
-    if (hasEnded !== true)
-      throw new QuorateError(
-        "TOOL_FAILED",
-        "The gate monitor does not end.",
-        "See: journalctl --unit quorate-gate-monitor",
-      );
+    // The socket also closes if the monitor dies. It has then left this file, and its VMs isolated.
+    const hasState = () => existsSync(join(this.#directory, "state"));
+    for (let attempt = 0; attempt < END_ATTEMPTS; attempt += 1) {
+      const socket = hasState() ? await this.#reach({ isStartedByOthers: false }) : await this.#open();
+      if (socket === null) return;
+      socket.resume().write("end\n");
+      const isClosed = new Promise((resolve) => socket.once("close", () => resolve(true)));
+      const hasClosed = await Promise.race([isClosed, delay(END_TIMEOUT_MS, false, { ref: false })]);
+      socket.destroy();
+      if (hasClosed !== true) break;
+      if (!hasState()) return;
+    }
+    throw new QuorateError(
+      "TOOL_FAILED",
+      "The gate monitor does not end.",
+      "See: journalctl --unit quorate-gate-monitor",
+    );
   }
 
   /** compose.yaml has a container that runs the program as soon as it is written. */

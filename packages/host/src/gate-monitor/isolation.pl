@@ -9,32 +9,63 @@ my $BRIDGE = "quorate-drop";
 my $TABLE = $FIRST_VM_USER;
 # systemd-networkd deletes the rules and routes of any other protocol when it restarts.
 my $PROTOCOL = "protocol kernel";
+# A classic BPF program whose one instruction returns TC_ACT_SHOT. It needs no module for an action.
+my $DROP_ALL = 'protocol all pref 1 handle 1 bpf direct-action bytecode "1,6 0 0 2"';
 
 sub is_vm_user { return $_[0] >= $FIRST_VM_USER && $_[0] <= $LAST_VM_USER }
 
 # Runs the commands in order, up to the first that fails. Returns whether all succeeded.
-sub ip_batch {
-  my ($options, @commands) = @_;
+sub batch {
+  my ($tool, $options, @commands) = @_;
   return 1 if !@commands;
-  open(my $ip, "|-", "ip", @$options, "-batch", "-") or return 0;
-  print $ip map { "$_\n" } @commands;
-  return close($ip);
+  open(my $pipe, "|-", $tool, @$options, "-batch", "-") or return 0;
+  print $pipe map { "$_\n" } @commands;
+  return close($pipe);
 }
 
-sub ip_lines {
-  open(my $ip, "-|", "ip", "-Numeric", "-oneline", @_) or die "ip: $!\n";
-  my @lines = readline($ip);
-  close($ip) or die "ip @_ has failed\n";
+sub lines_of {
+  open(my $pipe, "-|", @_) or die "$_[0]: $!\n";
+  my @lines = readline($pipe);
+  close($pipe) or die "@_ has failed\n";
   return @lines;
 }
 
+sub ip_batch { return batch("ip", @_) }
+sub ip_lines { return lines_of("ip", "-Numeric", "-oneline", @_) }
+
 # A link belongs to a VM by its name, or by its device group if libvirt has named it.
 sub list_links {
+  my @lines = ip_lines("-details", "link", "show");
+  my %has_stp = map { /^\d+: ([^:@]+).* stp_state [1-9]/ ? ($1 => 1) : () } @lines;
   return map {
     my ($index, $name, $flags, $group) = /^(\d+): ([^:@]+)\S* <([^>]*)>.*? group (\S+)/;
     my $user = $name =~ /^qv([\da-f]{7})\./ ? $FIRST_VM_USER + hex($1) : $group;
-    +{ index => $index, name => $name, user => $user, is_up => scalar($flags =~ /\bUP\b/) };
-  } ip_lines("link", "show");
+    my $has_stp = / master (\S+)/ && $has_stp{$1};
+    +{ index => $index, name => $name, user => $user, is_up => scalar($flags =~ /\bUP\b/), has_stp => $has_stp };
+  } @lines;
+}
+
+# STP holds a port back for 30 s when it is set up again, and the kernel refuses to shorten that. So such a tap gets
+# filters instead, unless its qdisc is somebody else's. Marks each tap that `is_filtered`; the others are set down.
+# Returns false while a tap may have filters that it should not have.
+sub change_filters {
+  my ($directory, $is_isolated, @links) = @_;
+  my $path = sub { "$directory/filtered.$_[0]{index}" };
+  my @freed = grep { !$is_isolated->{ $_->{user} } && -e $path->($_) } @links;
+  my @wanted = grep { $is_isolated->{ $_->{user} } && $_->{has_stp} && $_->{is_up} } @links;
+  return 1 if !@freed && !@wanted;
+  my @lines = eval { lines_of("tc", "qdisc", "show") } or return !@freed;
+  my %qdiscs = map { /^qdisc (clsact|ingress) \S+ dev (\S+)/ ? ($2 => $1) : () } @lines;
+  my $is_ours = sub { ($qdiscs{ $_[0]{name} } // "") eq "clsact" && -e $path->($_[0]) };
+  my @taps = grep { $is_ours->($_) || !$qdiscs{ $_->{name} } && open(my $file, ">", $path->($_)) } @wanted;
+  my @commands = map {
+    my $tap = "dev if$_->{index}";
+    ($qdiscs{ $_->{name} } ? () : "qdisc add $tap clsact", map { "filter replace $tap $_ $DROP_ALL" } qw(ingress egress));
+  } @taps;
+  if (batch("tc", [], @commands)) { $_->{is_filtered} = 1 for @taps }
+  batch("tc", ["-force"], map { "qdisc delete dev if$_->{index} clsact" } grep { $is_ours->($_) } @freed) or return 0;
+  unlink(map { $path->($_) } @freed);
+  return 1;
 }
 
 # Only the links that have a file in the directory are set up again, because an administrator may have set others down.
@@ -45,7 +76,7 @@ sub change_links {
     my $path = "$directory/down.$link->{index}";
     if ($is_isolated->{ $link->{user} }) {
       $keeps_file{$path} = 1;
-      next if !$link->{is_up};
+      next if !$link->{is_up} || $link->{is_filtered};
       open(my $file, ">", $path) or warn "$path: $!\n";
       push @commands, "link set dev if$link->{index} down";
     } elsif (-e $path) {
@@ -96,6 +127,7 @@ sub isolate_only {
   }
   my @families = ("-4", -e "/proc/net/if_inet6" ? "-6" : ());
   my @results = map { eval { change_rules($_, \%is_isolated) } // do { warn $@; 0 } } @families;
+  push @results, change_filters($directory, \%is_isolated, @links);
   push @results, change_links($directory, \%is_isolated, @links);
   push @results, ip_batch([], "link delete $BRIDGE") if $bridge && !@users;
   return !grep { !$_ } @results;

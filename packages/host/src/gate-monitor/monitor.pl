@@ -1,10 +1,11 @@
 # The gate monitor (ADR 105). It remembers when each VM's gate ends, and then isolates the VM, unless the
 # failover-actuator answers that there is no need. It runs apart from the node's processes, after gates.pl and isolation.pl.
-# Usage: perl DIRECTORY/monitor.pl [UNIT_FILE]
+# Usage: perl DIRECTORY/monitor.pl [UNIT_FILE | end]
 #
 # On the socket in that directory it sends `ask TIME [USER:held|USER:exposed ...]`, which names the VMs that were fenced
 # while the tables were missing. The failover-actuator sends `answer TIME [USER:STATE ...]` with the states of
 # gate-monitor.ts, and leaves out the VMs of which nothing is left. `end` undoes every isolation and ends the monitor.
+# The argument `end` does that too, also if no monitor runs.
 # A signal undoes nothing, because the host may be shutting down, and its firewall with it.
 use strict;
 use warnings;
@@ -22,8 +23,12 @@ my ($ANSWER_LIFE, $PAUSE_TIME) = (300, 250);
 my $PAUSED_ANSWER_LIFE = 2000;
 # A gate that is closed early, as in tables that were just reloaded, may be about to open again.
 my $REOPEN_TIME = 1000;
-my ($UNUSED_LIFE, $OLDER_VERSION_TIME, $DAY) = (3000, 10_000, 86_400_000);
+my ($UNUSED_LIFE, $OLDER_VERSION_TIME, $RENEWAL_GAP, $DAY) = (3000, 10_000, 5000, 86_400_000);
 my $MARKER_TABLE = "quorate_masked";
+my %WARNINGS = (
+  held => "VM_GATE_MISSING: %s. The gate monitor keeps it cut off.\n",
+  exposed => "VM_NOT_FENCED: %s, and the gate monitor did not run. Two instances may have written to its disks.\n",
+);
 
 # By user: the `end` of its gate, when that was last `seen` open, whether it `is_isolated`, and the `report` that is due.
 # `listed_end` is what the kernel says at present, which counts unless the gate `may_be_restored` from a file.
@@ -31,7 +36,8 @@ my %vms;
 # The handles of the tables at the last reading, or "missing", and the time of that reading.
 my ($tables, $read_at) = ("unknown", 0);
 my ($actuator, $input, $asked_at, $is_asking, $answered_at, %states, @reported);
-my ($alone_since, $first_foreign_renewal, $saved, $applied, $applied_at) = (0, undef, "", undef, 0);
+my ($first_foreign_renewal, $last_foreign_renewal);
+my ($alone_since, $saved, $applied, $applied_at) = (0, "", undef, 0);
 
 # The kernel's ticks, in which the gates' timeouts run too.
 sub now { return (POSIX::times())[0] * 1000 / POSIX::sysconf(POSIX::_SC_CLK_TCK()) }
@@ -83,14 +89,23 @@ sub follow_way_out {
   }
 }
 
+# No version before the gate monitor would ever answer it. Only a steady series of renewals shows such a version, because
+# a failover-actuator also renews just before it connects. With a large token, the gaps are a quarter of a gate's life.
+sub note_foreign_renewal {
+  my ($now, $life) = @_;
+  my $gap = $now - ($last_foreign_renewal // $now);
+  undef $first_foreign_renewal if $gap > $RENEWAL_GAP && $gap > $life / 3;
+  $last_foreign_renewal = $now;
+  end() if $now - ($first_foreign_renewal //= $now) > $OLDER_VERSION_TIME;
+}
+
 # A saved ruleset that is loaded again has open gates too. They prolong nothing, and only Quorate renews them.
 sub note_open_gate {
   my ($user, $now, $end) = @_;
   my $vm = $vms{$user} //= { end => $end, is_isolated => 0 };
   if ($end > ($vm->{listed_end} // $end) + $TICK) {
     @$vm{qw(is_isolated may_be_restored)} = (0, 0);
-    # No version before the gate monitor would ever answer it.
-    end() if !$actuator && $now - ($first_foreign_renewal //= $now) > $OLDER_VERSION_TIME;
+    note_foreign_renewal($now, $end - $now) if !$actuator;
   }
   # The kernel was read a moment after `$now`. On a busy host that must not look like a renewal the next time.
   $vm->{listed_end} = $end + now() - $now;
@@ -139,7 +154,10 @@ sub decide {
     next if $state eq "owned" || ($now < $vm->{end} || $vm->{seen} == $now) && !$vm->{is_isolated};
     if ($were_missing && !$vm->{is_reported}++) {
       my $is_late = $now - $read_at > 2 * $TICK_AT_REST && $now - $vm->{end} > 2 * $TICK_AT_REST;
-      $vm->{report} //= $is_late && !$vm->{is_isolated} ? "exposed" : "held";
+      my $outcome = $is_late && !$vm->{is_isolated} ? "exposed" : "held";
+      $vm->{report} //= $outcome;
+      # The report is lost if the host reboots before a failover-actuator asks for it.
+      warn sprintf($WARNINGS{$outcome}, "the packet filter was removed while the VM with the user $user had to be cut off");
     }
     my $is_closed = $has_tables && !$vm->{may_be_restored};
     if ($is_closed && $state eq "paused") { $vm->{is_isolated} = 0 }
@@ -214,13 +232,23 @@ sub round {
 
 umask(077);
 $SIG{PIPE} = "IGNORE";
+# systemd would take death by one of these signals for success, and not restart the monitor.
+$SIG{$_} = sub { exit 1 } for qw(TERM INT HUP);
+# The path of a socket has at most 107 bytes.
+chdir($directory) or die "$directory: $!\n";
 open(my $lock, ">", "$directory/lock") or die "$directory/lock: $!\n";
+if ("@ARGV" eq "end") {
+  until (flock($lock, LOCK_EX | LOCK_NB)) {
+    socket(my $running, AF_UNIX, SOCK_STREAM, 0) or die "socket: $!\n";
+    send($running, "end\n", 0) if connect($running, pack_sockaddr_un("socket"));
+    sleep(1);
+  }
+  end();
+}
 flock($lock, LOCK_EX | LOCK_NB) or exit 0;
 my $source = text_of($program);
 $0 = "quorate-gate-monitor";
 setpriority(0, 0, -20);
-# The path of a socket has at most 107 bytes.
-chdir($directory) or die "$directory: $!\n";
 unlink("socket");
 socket(my $listener, AF_UNIX, SOCK_STREAM, 0) or die "socket: $!\n";
 bind($listener, pack_sockaddr_un("socket")) && listen($listener, 4) or die "$directory/socket: $!\n";

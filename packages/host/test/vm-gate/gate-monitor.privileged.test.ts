@@ -1,4 +1,6 @@
-import { readFileSync, rmSync, symlinkSync } from "node:fs";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { appendFileSync, existsSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryDirectory, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
@@ -67,6 +69,22 @@ describe("the gate monitor", { timeout: 60_000 }, () => {
     });
     expect(renewal.outcome).toBe("open");
     await until("the monitor knows the gate", () => textOf(file("state")).includes(String(USER)));
+  }
+
+  async function killMonitor(): Promise<void> {
+    process.kill(Number(monitorPid()), "SIGKILL");
+    await until("the monitor is gone", () => monitorPid() === undefined && !monitor.isConnected);
+  }
+
+  /** Replaces the monitor with a child of the test, which then sees what systemd would see. */
+  async function restartAsChild() {
+    await killMonitor();
+    rmSync(file("socket"));
+    const child = spawn("ip", ["netns", "exec", world.cable.host, "perl", file("monitor.pl")]);
+    const journal: string[] = [];
+    child.stderr.on("data", (text) => journal.push(String(text)));
+    await until("the monitor listens", () => existsSync(file("socket")));
+    return { child, journal };
   }
 
   test.each(STORAGE)("keeps an idle connection to $address from writing after a flush", async (storage) => {
@@ -180,6 +198,109 @@ describe("the gate monitor", { timeout: 60_000 }, () => {
     await until("the monitor has ended", () => monitorPid() === undefined);
     expect([routing(), inHost("nft list tables")]).toEqual([routingBefore, ""]);
     expect(await world.guestReaches(ALPHA, 0)).toBe(true);
+  });
+
+  test.each(["runs", "was stopped"])(
+    "undoes an isolation on the manual's command if it %s",
+    async (state) => {
+      await open(0);
+      monitor.disconnect();
+      await until("the VM is isolated", isIsolated);
+      if (state === "was stopped") await killMonitor();
+      inHost(`timeout 10 perl ${file("monitor.pl")} end; ${WAY_OUT}`);
+      expect(routing()).toBe(routingBefore);
+      expect(await world.guestReaches(ALPHA, 0)).toBe(true);
+      expect(monitorPid()).toBeUndefined();
+    },
+  );
+
+  test.each(["SIGTERM", "SIGINT", "SIGHUP"] as const)(
+    "fails on %s, so that systemd restarts it",
+    async (signal) => {
+      await open(0);
+      await until("the VM is isolated", isIsolated);
+      const { child } = await restartAsChild();
+      child.kill(signal);
+      expect(await once(child, "exit")).toEqual([1, null]);
+      expect(isIsolated()).toBe(true);
+    },
+  );
+
+  test("logs a missing gate once, without a failover-actuator", async () => {
+    await open(0);
+    await until("the VM is isolated", isIsolated);
+    const { journal } = await restartAsChild();
+    world.flushRuleset();
+    await expect.poll(() => journal, { timeout: 10_000 }).not.toEqual([]);
+    expect(await world.guestReaches(ALPHA, 0)).toBe(false);
+    expect(journal).toEqual([expect.stringMatching(`^VM_GATE_MISSING: .* ${USER} `)]);
+  });
+
+  test("is ended even if it changes to a new program when it is asked to", async () => {
+    await open(0);
+    await until("the VM is isolated", isIsolated);
+    appendFileSync(file("monitor.pl"), "# Another version.\n");
+    await restartAsChild();
+    await monitor.end();
+    expect([existsSync(file("state")), routing()]).toEqual([false, routingBefore]);
+  });
+
+  describe("on a bridge with STP", () => {
+    const tap = tapName(ALPHA.number, 0);
+    const qdiscs = () => inHost(`tc qdisc show dev ${tap}`);
+    // Ports that already forward go on doing so.
+    beforeEach(() => void inHost("ip link set br0 type bridge stp_state 1"));
+
+    test("passes no frame either way, and lets the guest go on at once afterwards", async () => {
+      const guest = world.namespaceOf(ALPHA, 0);
+      const received = () =>
+        run("ip", "netns", "exec", guest, "cat", "/sys/class/net/eth0/statistics/rx_packets");
+      const qdiscsBefore = qdiscs();
+      await open(0);
+      await until(
+        "the VM is isolated",
+        () => inHost(`tc filter show dev ${tap} egress`) !== "" || isDown(tap),
+      );
+      world.flushRuleset();
+      expect(await world.guestReaches(BETA, 0)).toBe(true);
+      inHost("ip link set br0 type bridge fdb_flush");
+      const before = received();
+      expect(await world.guestReaches(ALPHA, 0)).toBe(false);
+      expect(await world.hostReaches(ALPHA, 0)).toBe(false);
+      expect(inHost(`bridge fdb show dev ${tap} dynamic`)).toBe("");
+      expect(received()).toBe(before);
+      // The filters are renewed every 2 s.
+      await world.pass(2_500_000);
+      answer("owned");
+      await until("the bridge is gone", () => !routing().includes("quorate-drop"));
+      expect(await world.guestReaches(ALPHA, 0)).toBe(true);
+      expect(qdiscs()).toBe(qdiscsBefore);
+    });
+
+    test.each(["ingress", "clsact"])("sets a tap down that has a qdisc %s, and keeps that", async (kind) => {
+      inHost(`tc qdisc add dev ${tap} ${kind}`);
+      await open(0);
+      await until("the tap is down", () => isDown(tap));
+      await monitor.end();
+      expect(isDown(tap)).toBe(false);
+      expect(qdiscs()).toContain(kind);
+    });
+  });
+
+  test("does not take two renewals that are far apart for an older version", async () => {
+    await open(10_000);
+    monitor.disconnect();
+    const pid = monitorPid();
+    for (const [graceMs, thenUs] of [
+      [20_000, 11_000_000],
+      [20_000, 0],
+    ] as const) {
+      const before = textOf(file("state"));
+      await open(graceMs);
+      await until("the monitor has seen the renewal", () => textOf(file("state")) !== before);
+      await world.pass(thenUs);
+    }
+    expect([existsSync(file("state")), monitorPid()]).toEqual([true, pid]);
   });
 
   test("ends when an older version renews the gates", async () => {
