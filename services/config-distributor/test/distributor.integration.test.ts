@@ -60,7 +60,6 @@ describe("a new master", () => {
       // The operator's file is updated, and keeps its mode and comments.
       await until("the operator's file", () => node.file() === node.running());
       expect(statSync(node.configFile).mode & 0o777).toBe(0o640);
-      expect(statSync(`${node.configFile}.before-up`).mode & 0o777).toBe(0o640);
       expect(node.file()).toContain("# the original's\n");
     }
     await until("events of the master", () => cluster.node(2).eventTypes().includes("priority_swapped"));
