@@ -68,7 +68,7 @@ describe.runIf(process.arch === "x64")("quiet guests on NBD and iSCSI", { timeou
     const frames = () => product.shell(host, "cat /sys/class/net/qv*/statistics/rx_packets");
     await product.shell(host, FLUSH);
     const framesBefore = await frames();
-    await writeToDisks(host);
+    await useDisks(host, "aio_write");
     // The old guests would answer this broadcast.
     for (const { address } of GUESTS)
       await product.shell(host, `ip neighbour flush to ${address}; ping -c 1 -W 1 ${address} || true`);
@@ -89,11 +89,48 @@ describe.runIf(process.arch === "x64")("quiet guests on NBD and iSCSI", { timeou
     await expect.poll(() => problemsOf(host), { timeout: 10_000 }).toContain("VM_GATE_MISSING");
     expect(await problemsOf(host)).not.toContain("VM_NOT_FENCED");
   });
+
+  it("get their gates back on a node that has lost its quorum, and go on when it returns", async () => {
+    const [host, before] = [await gatherVms(), await answers()];
+    await waitForLostHosts(host);
+    for (const id of product.ids.filter((each) => each !== host)) await product.lab.partition([id]);
+    await expect
+      .poll(() => product.shell(host, "virsh list --name --state-paused"), POLL)
+      .toMatch(/vm[^]*vm/);
+    // The pause on iSCSI never completes if a request was in flight, and that VM then stays isolated.
+    await expect.poll(() => product.shell(host, "ip rule"), POLL).not.toMatch(/uidrange[^]*uidrange/);
+    await product.shell(host, FLUSH);
+    await expect.poll(() => product.shell(host, "nft list tables"), POLL).toContain("inet quorate_machines");
+    await product.lab.heal();
+    await expectWritesAfter(await expectWritesAfter(before));
+  });
+
+  it("go on with their memory when all nodes return", async () => {
+    const [host, before] = [await gatherVms(), await answers()];
+    await waitForLostHosts(host);
+    for (const id of product.ids) await product.lab.freeze(id, isOutsideNode);
+    await expect.poll(() => product.shell(host, "ip rule | grep -c uidrange || true"), POLL).toBe("2\n");
+    // The closed gates reset the connections, and libiscsi tries to reconnect.
+    await useDisks(host, "aio_read");
+    await expect.poll(() => product.shell(host, "ss -Htn state syn-sent"), POLL).toContain(":3260");
+    await product.shell(host, FLUSH);
+    for (const id of product.ids) await product.lab.thaw(id);
+    await expectWritesAfter(await expectWritesAfter(before));
+    expect(await product.shell(host, "ip rule; ip link")).not.toMatch(/uidrange|quorate-drop/);
+  });
 });
 
-/** Makes each QEMU send a write to its storage, as for its guest. */
-async function writeToDisks(host: number): Promise<void> {
-  const command = `qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend "aio_write 0 512"`;
+/** A lab's VMs are otherwise restarted as soon as the other hosts have a quorum. */
+async function waitForLostHosts(host: number): Promise<void> {
+  for (const { name } of GUESTS)
+    expect(await product.quorate(host, "vm", "policy", name, "--relocate-after", "30s")).toMatchObject({
+      code: 0,
+    });
+}
+
+/** Makes each QEMU send a request to its storage, as for its guest. */
+async function useDisks(host: number, request: "aio_read" | "aio_write"): Promise<void> {
+  const command = `qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend "${request} 0 512"`;
   for (const { name } of GUESTS)
     expect((await product.shell(host, `virsh qemu-monitor-command ${name} --hmp '${command}'`)).trim()).toBe(
       "",
