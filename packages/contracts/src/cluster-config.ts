@@ -91,6 +91,9 @@ export type ManagedServiceConfig = z.infer<typeof ManagedServiceSchema>;
 /** A LUN's worldwide identifier, as Linux shows it in sysfs. Other forms than these two need not be unique. */
 export const WWID = /^(?:naa|eui)\.[0-9a-f]{16,32}$/;
 
+/** How long a failed guest may take to shut down for its restart, unless `shutdown_grace` is set. */
+export const FAILED_GUEST_GRACE_MS = 60_000;
+
 /** The `machines` section, which configures managed VMs. Without it Quorate neither changes nor inspects any VM. */
 export const VmsConfigSchema = z.object({
   /** The libvirt URI of the local host. */
@@ -106,8 +109,10 @@ export const VmsConfigSchema = z.object({
    * elsewhere.
    */
   bootGraceMs: z.int().min(0),
-  /** How long a guest may take to shut down before it is forced off. Null means no limit. */
-  shutdownGraceMs: z.int().min(0).nullable(),
+  /** How long a guest may take to shut down before it is forced off. */
+  shutdownGraceMs: z.int().min(0),
+  /** The configuration does not set `shutdown_grace`, so that time holds only for a failed guest, and a stop has no limit. */
+  stopsWait: z.literal(true).optional(),
   /**
    * How long a VM may stall on a storage that other hosts still reach before it is relocated. Missing means no limit.
    */

@@ -27,7 +27,7 @@ export function hostConfigOf(
     node,
     tokenUs,
     ...capacity,
-    shutdownGraceUs: vmsConfig.shutdownGraceMs === null ? null : vmsConfig.shutdownGraceMs * 1000,
+    shutdownGraceUs: vmsConfig.stopsWait === true ? null : vmsConfig.shutdownGraceMs * 1000,
     storageSettleUs: vmsConfig.storageSettleMs * 1000,
     relocateAfterMs: vmsConfig.relocateAfterMs,
     rules: vmsConfig.rules,

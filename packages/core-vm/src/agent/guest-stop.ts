@@ -3,6 +3,7 @@
  * its host must go down (ADR 104).
  */
 import {
+  FAILED_GUEST_GRACE_MS,
   type InstanceReport,
   type Issuer,
   issuedBy,
@@ -26,8 +27,6 @@ import { resume } from "./suspend.ts";
 /** A guest that is still booting ignores the power button, so the request is repeated. */
 const ASK_AGAIN_US = 5_000_000;
 const ASK_OVERDUE_AGAIN_US = 60_000_000;
-/** The time of a failed guest that `on_failure: restart` restarts, unless `shutdown_grace` is set. */
-const FAILED_GUEST_GRACE_US = 60_000_000;
 /** The command repeats its request, so one that has been interrupted forces nothing off later. */
 const FORCE_REQUEST_TTL_US = 5_000_000;
 /** A guest that powers off this long after its stop was withdrawn no longer does so because it was asked. */
@@ -121,7 +120,7 @@ function limitOf(context: VmContext, facts: VmFacts, { sinceUs, hasFailed }: Gue
     : graceUs !== null
       ? { atUs: sinceUs + graceUs, cause: " (shutdown_grace)", isOfHost: false }
       : hasFailed
-        ? { atUs: sinceUs + FAILED_GUEST_GRACE_US, cause: " (on_failure: restart)", isOfHost: false }
+        ? { atUs: sinceUs + FAILED_GUEST_GRACE_MS * 1000, cause: " (on_failure: restart)", isOfHost: false }
         : null;
   const atUs = hostDeadlineUs(state, facts, sinceUs);
   if (atUs === null || (own !== null && own.atUs <= atUs)) return own;

@@ -6,7 +6,7 @@ it("a VM that ignores a shutdown runs on, also when its restart is withdrawn, un
   const site = new VmSite();
   await site.start();
   onTestFinished(() => site.remove());
-  const host = await site.host(4, configFor([4], { machines: { ...VMS_CONFIG, shutdownGraceMs: null } }));
+  const host = await site.host(4, configFor([4], { machines: { ...VMS_CONFIG, stopsWait: true } }));
   host.publishQuorum({});
   await host.define("deaf", 1);
   const instance = () => host.components.inventory.reports[0]?.copies[0];
