@@ -1,4 +1,5 @@
 import {
+  FAILED_GUEST_GRACE_MS,
   MEMORY_PERCENT_MAXIMUM,
   RELOCATE_AFTER_MAXIMUM_MS,
   WWID,
@@ -78,8 +79,9 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     key: "shutdown_grace",
     type: { kind: "duration", minimum: 0, maximum: 3_600_000, secondsBelow: 2000 },
     use: "honoured",
-    defaultDescription: "no limit; 300 s if its host must stop",
-    description: "How long a guest that is asked to shut down may take before it is forced off.",
+    default: String(FAILED_GUEST_GRACE_MS),
+    description:
+      "How long a guest that is asked to shut down may take before it is forced off. The default holds only for a failed guest with `on_failure: restart`. Unless you set it, a stop has no limit, and a host that must stop gives a guest 300 s.",
     tradeOff: "A guest that is forced off loses what it has not written yet.",
   },
   {

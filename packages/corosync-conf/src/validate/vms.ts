@@ -1,4 +1,4 @@
-import { FAILED_GUEST_GRACE_MS, type NodeConfig, type VmsConfig } from "@quorate/contracts";
+import type { NodeConfig, VmsConfig } from "@quorate/contracts";
 import { parseAddress } from "@quorate/contracts/addresses";
 import type { ConfSection } from "../syntax/document.ts";
 import { sectionsNamed } from "../syntax/document.ts";
@@ -40,7 +40,7 @@ export function readVms(
     storageSettleMs: typed.integerOrDefault("storage_settle").value,
     relocateAfterMs: typed.integerOrDefault("relocate_after").value,
     bootGraceMs: typed.integerOrDefault("boot_grace").value,
-    shutdownGraceMs: typed.integer("shutdown_grace")?.value ?? FAILED_GUEST_GRACE_MS,
+    shutdownGraceMs: typed.integerOrDefault("shutdown_grace").value,
     ...(typed.integer("shutdown_grace") === undefined && { stopsWait: true as const }),
     storagePatienceMs: typed.integerOrDefault("storage_patience").value,
     memoryPercent: typed.integerOrDefault("memory_percent").value,
