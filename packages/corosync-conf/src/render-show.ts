@@ -16,6 +16,8 @@ export interface ShownValue {
   readonly value: string;
   /** `line N`, `default`, or `derived` for a value that is computed from others. */
   readonly origin: string;
+  /** What a default does, if that is less than the same value in a file. */
+  readonly note?: string;
 }
 
 type Computed = Readonly<Record<string, string | undefined>>;
@@ -90,7 +92,8 @@ export function renderShow(read: ReadConfig): string {
   const pathWidth = Math.max(...rows.map(({ path }) => path.length));
   const valueWidth = Math.min(40, Math.max(...rows.map(({ value }) => value.length)));
   const lines = rows.map(
-    ({ path, value, origin }) => `${path.padEnd(pathWidth)}  ${value.padEnd(valueWidth)}  ${origin}\n`,
+    ({ path, value, origin, note }) =>
+      `${path.padEnd(pathWidth)}  ${value.padEnd(valueWidth)}  ${origin}${note === undefined ? "" : ` (${note})`}\n`,
   );
   for (const entry of read.config.notHonoured) {
     lines.push(`${entry.key.padEnd(pathWidth)}  ${"not honoured".padEnd(valueWidth)}  line ${entry.line}\n`);
@@ -145,7 +148,7 @@ function shown(
   const rows: ShownValue[] = [];
   for (const reference of CONFIG_REFERENCE) {
     if (reference.section !== path || reference.use !== "honoured") continue;
-    const { family } = reference;
+    const { family, defaultNote: note } = reference;
     const given = family === undefined ? [] : typed.keys().filter((key) => family.test(key));
     const keys =
       family === undefined
@@ -157,7 +160,10 @@ function shown(
         rows.push(row(`${label}.${key}`, spelled(found.value), `line ${found.entry.line}`));
       else if (computed[key] !== undefined) rows.push(derived(`${label}.${key}`, computed[key]));
       else if (reference.default !== undefined)
-        rows.push(row(`${label}.${key}`, reference.default, "default"));
+        rows.push({
+          ...row(`${label}.${key}`, reference.default, "default"),
+          ...(note !== undefined && { note }),
+        });
     }
   }
   return rows;

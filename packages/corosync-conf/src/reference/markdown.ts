@@ -149,7 +149,8 @@ function keyCell(row: ReferenceKey): string {
 }
 
 function defaultCell(row: ReferenceKey): string {
-  return row.default === undefined ? (row.defaultDescription ?? "none") : `\`${row.default}\``;
+  if (row.default === undefined) return row.defaultDescription ?? "none";
+  return `\`${row.default}\`${row.defaultNote === undefined ? "" : ` (${row.defaultNote})`}`;
 }
 
 function tableRow(cells: readonly string[]): string {

@@ -27,6 +27,8 @@ export interface ReferenceKey {
   readonly mayBeEmpty?: true;
   /** The default as it would be written in a file. */
   readonly default?: string;
+  /** Set if the default has less effect than the same value in a file. */
+  readonly defaultNote?: string;
   /** The manual's text for a default that is computed or does not exist. */
   readonly defaultDescription?: string;
   readonly description: string;

@@ -80,8 +80,9 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     type: { kind: "duration", minimum: 0, maximum: 3_600_000, secondsBelow: 2000 },
     use: "honoured",
     default: String(FAILED_GUEST_GRACE_MS),
+    defaultNote: "only for on_failure: restart; a stop has no limit",
     description:
-      "How long a guest that is asked to shut down may take before it is forced off. The default holds only for a failed guest with `on_failure: restart`. Unless you set it, a stop has no limit, and a host that must stop gives a guest 300 s.",
+      "How long a guest that is asked to shut down may take before it is forced off. Unless you set it, a host that must stop gives a guest 300 s.",
     tradeOff: "A guest that is forced off loses what it has not written yet.",
   },
   {
@@ -113,8 +114,9 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     type: { kind: "integer", minimum: 1, maximum: 10_000 },
     use: "honoured",
     default: "400",
+    defaultNote: "only ranks hosts; no limit",
     description:
-      "How many virtual CPUs a host's VMs may have together, as a percentage of its processors. It is a limit only if you set it, and never where a VM last ran. The default only ranks the hosts.",
+      "How many virtual CPUs a host's VMs may have together, as a percentage of its processors. It is a limit only if you set it, and never where a VM last ran.",
   },
   {
     section: "machines",
