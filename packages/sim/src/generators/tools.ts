@@ -120,7 +120,8 @@ const interruptedReboot = following(
   (round) => {
     const { master, others } = round.assignRoles();
     round.at(2, { kind: "rolling-reboot", via: master });
-    round.powerCut(round.between(2.5, 2.9), Math.max(...others), 8);
+    // The third poll, from 600 ms on, may order the reboot. Its host obeys before anybody can know of a later power cut.
+    round.powerCut(2 + round.toTokens(round.between(500_000, 600_000)), Math.max(...others), 8);
     round.at(20, { kind: "expect-taken-down", hosts: 0 });
     for (const node of round.ids) round.at(21, { kind: "shutdown-slow", node, forUs: round.us(1) });
     round.at(21, { kind: "cluster-shutdown", via: master, downUs: round.us(2) });
