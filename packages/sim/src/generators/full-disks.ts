@@ -51,7 +51,8 @@ const lateClaim = fullDiskCase(
   (round) => {
     const { host } = gather(round);
     for (const vm of VMS) round.at(AT, { kind: "vm-end", vm });
-    round.diskFull(AT + round.toTokens(round.between(0, 500_000)), host, END - AT - 1);
+    // The host stores the release after about 500 ms, and the next claim as much later.
+    round.diskFull(AT + round.toTokens(round.between(0, 1_000_000)), host, END - AT - 1);
     round.expectStarts(AT, RESTARTED, 1);
   },
 );
