@@ -31,7 +31,19 @@ function migrationCase(name: string, about: string, play: (round: Round, roles: 
   return { ...base, generate: (input) => ({ ...base.generate(input), relocateAfterUs: 10 * input.tokenUs }) };
 }
 
+const stopped = migrationCase(
+  "stopped",
+  "A VM is stopped during its live migration. Its guest ignores that, and runs on when the stop is withdrawn.",
+  (round, { source, during }) => {
+    for (const node of round.ids) round.at(AT, { kind: "shutdown-ignored", node, forUs: round.us(6) });
+    round.at(during(), { kind: "vm-command", vm: VM, command: "stop", via: source });
+    round.at(AT + 4, { kind: "vm-command", vm: VM, command: "start", via: source });
+    round.expectStarts(AT, ROUND_TOKENS - 0.1, 0, [VM]);
+  },
+);
+
 export const migrations: readonly Generator[] = [
+  { ...stopped, generate: (input) => ({ ...stopped.generate(input), shutdownGraceUs: null }) },
   migrationCase(
     "crash",
     "The failover-actuator of the source, the target or both crashes during a live migration. The guest is not restarted.",

@@ -38,4 +38,14 @@ export const MIGRATION_GUARDS = guards({
     breaks: "liveness",
     attempts: [seedsOf("migration-crash", 100)],
   },
+  "stop-keeps-the-target": {
+    rule: "The target of a VM that is to be stopped stays until the source has kept the guest, because the migration may be complete.",
+    edits: edit(
+      "packages/core-vm/src/master/states/migrating.ts",
+      "if (entry.state.migration.cancelled && hasSourceKeptVm(context, entry)) {",
+      "if (isToStop || (entry.state.migration.cancelled && hasSourceKeptVm(context, entry))) {",
+    ),
+    breaks: "liveness",
+    attempts: [seedsOf("migration-stopped", 40)],
+  },
 });
