@@ -1,3 +1,5 @@
+import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { configFor, definitionOf, type VmHost, VmSite } from "./support/vm-site.ts";
@@ -19,8 +21,8 @@ beforeEach(async () => {
 });
 afterEach(() => site.remove());
 
-async function running(): Promise<VmHost> {
-  const host = await site.host(4, CONFIG);
+async function running(config = CONFIG): Promise<VmHost> {
+  const host = await site.host(4, config);
   host.publishQuorum({});
   await host.define("vm1", 1, UNGATED);
   await until("vm1 runs", () => host.state("vm1") === "running");
@@ -38,6 +40,30 @@ describe("a host's watchdog", () => {
     await until("it is fed again", () => watchdog.feeds > feeds + 1);
     await host.setDesired("vm1", "stopped");
     await until("it is disarmed", () => !watchdog.isArmed);
+  });
+
+  it("is not relied on once it is disarmed, even if the disk does not take that note", async () => {
+    // No feed may come in time to notice it.
+    const watchdog = { device: "/dev/watchdog", timeoutMs: 300_000, softdog: false };
+    const host = await running(configFor([4], { watchdog }));
+    const file = join(host.stateDir, "machines/watchdog.state");
+    // A file cannot be renamed onto a directory.
+    rmSync(file);
+    mkdirSync(file);
+    await host.setDesired("vm1", "stopped");
+    await until("it is disarmed", () => !host.watchdog.isArmed);
+    await host.setDesired("vm1", "running");
+    const { vmLoop } = host.components;
+    await until(
+      "the start is decided",
+      () => host.state("vm1") === "running" || vmLoop.master.blocked["vm1"]?.code === "VM_FAILED",
+    );
+    expect(host.state("vm1")).not.toBe("running");
+  });
+
+  it("has a reserve, so that it can be armed again on a full disk", async () => {
+    const host = await running();
+    expect(existsSync(join(host.stateDir, "machines/watchdog.state.spare0"))).toBe(true);
   });
 
   it("stays armed across a restart of the process, which adopts it only with a lease", async () => {

@@ -93,7 +93,9 @@ export class ConfiguredWatchdog {
   async disarm(): Promise<void> {
     this.#current?.disarm();
     this.#current = null;
-    await this.#memory.write(null);
+    // After a failure the caller would take the watchdog for armed, and start VMs under it. A stale note is harmless,
+    // because only a running watchdog is adopted.
+    await this.#memory.write(null).catch(() => undefined);
   }
 
   /** Has the same effect as an exit of the process: an armed watchdog stays armed. */

@@ -20,7 +20,6 @@ import {
   reserveStateFile,
   writeFileDurably,
   writeReservedStateFile,
-  writeStateFile,
 } from "@quorate/runtime";
 import { definitionDigest } from "@quorate/host/resources";
 import { isForgottenWithBlanks } from "../compat/blank-names.ts";
@@ -120,7 +119,7 @@ export class RecordStore {
 
   /** The write is durable when it resolves. Throws QuorateError DISK_FULL. */
   async writeArmedWatchdog(watchdog: WatchdogConfig | null): Promise<void> {
-    await writeStateFile(join(this.#directory, "watchdog.state"), { watchdog });
+    await writeReservedStateFile(join(this.#directory, "watchdog.state"), { watchdog });
   }
 
   /** Returns the definition with this digest, or null if it is missing or damaged. */
