@@ -3,7 +3,7 @@ import { mentioning } from "@quorate/testing";
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { guestMemoryMib } from "../src/agent/host-memory.ts";
-import { type HostUse, nextHostUse, OPEN_POLICY, ownUseMib, planWithout } from "../src/index.ts";
+import { correcting, type HostUse, nextHostUse, OPEN_POLICY, ownUseMib, planWithout } from "../src/index.ts";
 import { whyNotRestarted } from "../src/master/restart-check.ts";
 import { queryContext } from "../src/master/query-context.ts";
 import { plan, type PlanPolicy, type PlanVm } from "../src/planner/planner.ts";
@@ -80,6 +80,21 @@ describe("a VM where it last ran", () => {
     host.run(3_000_000);
     expect(host.reports.at(-1)?.records).toMatchObject([
       { memoryMib: 5_000_000, lastRun: { withMib: defined.memoryMib } },
+    ]);
+  });
+
+  it("keeps a correction of its instance while its definition has more memory", () => {
+    const host = new HostBench();
+    host.run(1_200_000);
+    host.assign([run()]);
+    host.run(300_000);
+    const defined = recordAt(OURS);
+    const started = { definition: defined.definition, gated: false };
+    const grown = { ...defined, memoryMib: 4_000_000 };
+    for (const change of [{}, { started }]) host.input(correcting(grown, change));
+    host.run(300_000);
+    expect(host.reports.at(-1)?.records).toMatchObject([
+      { started: { gated: false, memoryBeforeMib: defined.memoryMib } },
     ]);
   });
 

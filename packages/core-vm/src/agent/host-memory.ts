@@ -13,9 +13,10 @@ export function guestMemoryMib(records: readonly VmRecord[]): number {
 }
 
 /** A running VM that is redefined with more memory has not run with that, and so has no right to it. */
-export function startedAfterRedefinition(record: VmRecord, memoryMib: number): Pick<VmRecord, "started"> {
-  if (record.started == null || memoryMib <= instanceMib(record)) return {};
-  return { started: { ...record.started, memoryBeforeMib: instanceMib(record) } };
+export function withMemoryBefore(before: VmRecord, next: VmRecord): VmRecord {
+  const memoryBeforeMib = instanceMib(before);
+  if (next.started == null || next.memoryMib <= memoryBeforeMib) return next;
+  return { ...next, started: { ...next.started, memoryBeforeMib } };
 }
 
 /** After a power cut, the records that are not released yet are those of the VMs that ran together. */

@@ -16,7 +16,7 @@ import { takeVmOutcome } from "./apply.ts";
 import { takeExtensions } from "./extensions.ts";
 import { setIdleVmsAside } from "./idle.ts";
 import { planInspection } from "./inspection.ts";
-import { startedAfterRedefinition } from "./host-memory.ts";
+import { withMemoryBefore } from "./host-memory.ts";
 import { planInstances } from "./instances.ts";
 import { confirmGrace, setGrace } from "./lease-grace.ts";
 import { noteLapses, planGates } from "./gates.ts";
@@ -337,8 +337,7 @@ function define(context: VmContext, { record: requested, after = null, running }
     if (adoptDomain(context, requested.vm, placement)) facts.wasOut = state.grant?.out === true;
     return;
   }
-  const started = startedAfterRedefinition(record, requested.memoryMib);
-  facts.record = { ...record, ...requested, ...started, revision: record.revision + 1 };
+  facts.record = withMemoryBefore(record, { ...record, ...requested, revision: record.revision + 1 });
   if (facts.stop !== undefined && requested.wanted === "running")
     facts.record.restartsAfter = record.placement;
 }
