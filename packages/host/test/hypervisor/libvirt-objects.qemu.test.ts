@@ -103,6 +103,9 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
     expect(parsed).toMatchObject({ obstacles: [], elsewhere: [], disks: [{ source: `iscsi:${TARGET}/1` }] });
     const liveOn = async (hypervisor: Hypervisor) => (await hypervisor.live(["web1"]))[0]?.xml ?? "";
     expect(liveObstacles(await liveOn(source), parsed)).toEqual([]);
+    expect(await source.migrationBlockers(await source.live(["web1"]))).toEqual(
+      new Map([["web1", { reasons: [], mayChange: false }]]),
+    );
     expect(followDisks(stored, await liveOn(source), stored)).toBeNull();
     const requirements = requirementsOf(stored);
     const verdicts = [...(await target.resources.check(requirements)).values()];
@@ -231,6 +234,21 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
       const lacks = lack === null ? [] : [expect.stringMatching(lack)];
       expect.soft({ xml, starts, lacks: lacksOf(xml) }).toEqual({ xml, starts: lack === null, lacks });
     }
+  });
+
+  it("accept the command that the advice for a missing CPU model gives", async () => {
+    const xml = definitionOf("a", 1).replace("<devices>", "<cpu><model>None</model></cpu>$&");
+    const verdicts = await host(1).hypervisor.resources.check(requirementsOf(xml));
+    const [remedy = ""] = [...verdicts.values()].flatMap((each) => (each.has ? [] : each.remedy));
+    const file = join(work, "hosts.xml");
+    writeFileSync(
+      file,
+      (await shell(0, "virsh domcapabilities")) + (await shell(1, "virsh domcapabilities")),
+    );
+    const command = remedy.replace(/^.* run: (.*)FILE$/, `$1${file}`);
+    expect(await shell(1, command)).toContain("<model");
+    // The option removes invtsc, which only KVM lists.
+    expect(command).toContain(" --migratable ");
   });
 
   it("list the processor features of the host, and of a running guest", async () => {
