@@ -55,6 +55,7 @@ it("does not arm a watchdog that keeps its pretimeout", async () => {
 
 it.each([
   ["iTCO_wdt", false],
+  ["wdat_wdt", false],
   [HPE, true],
 ])("knows whether %s resets the host at its timeout", async (identity, isOnTime) => {
   const { watchdog } = board({ identity });

@@ -236,7 +236,7 @@ export const VM_DECISIONS = {
   },
   VM_WAITS_FOR_RESET: {
     weight: "important",
-    rule: "Quorate cannot cut this VM off from all of its disks and networks, so it waits until the watchdog has certainly reset its silent host. That takes three times the watchdog's timeout and a token, or six times for Intel's `iTCO_wdt` and for a driver that the master does not know.",
+    rule: "Quorate cannot cut this VM off from all of its disks and networks, so it waits until the watchdog has certainly reset its silent host. That takes three times the watchdog's timeout and a token, or six times for `iTCO_wdt`, `wdat_wdt` and a driver that the master does not know.",
     otherwise:
       "If the host had come back, its power device had reported it off, or you had confirmed that with `quorate node confirm-off`, the VM would have been started earlier.",
   },

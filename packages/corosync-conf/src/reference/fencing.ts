@@ -32,7 +32,7 @@ export const FENCING_KEYS: readonly ReferenceKey[] = [
     description:
       "The watchdog's character device, the same on every host. Active only while the host runs a VM that the gates do not hold and that is not on a local disk; no other program may use it.",
     formula:
-      "Fed five times in `timeout` while the host has a lease. After that it resets the host, and such a VM is started elsewhere automatically, `token` + 3 x `timeout` after the host was fenced. With Intel's `iTCO_wdt` it is 6 x `timeout`.",
+      "Fed five times in `timeout` while the host has a lease. After that it resets the host, and such a VM is started elsewhere automatically, `token` + 3 x `timeout` after the host was fenced. With `iTCO_wdt` or `wdat_wdt` it is 6 x `timeout`.",
     tradeOff:
       "A host that is merely cut off for longer than `timeout` is reset, with everything that runs on it. A host without the device starts such VMs all the same; if it falls silent, they wait until somebody confirms that it is off.",
   },

@@ -32,8 +32,11 @@ const FIRST_MINOR = 130;
  */
 const MAGIC_CLOSE = /^MAGICCLOSE /m;
 const SOFTDOG = "Software Watchdog";
-/** Intel's chipsets reset the host at the second expiry of this timer, unless the firmware handles the first. */
-const INTEL_TCO = "iTCO_wdt";
+/**
+ * Intel's chipsets reset the host at the second expiry of this timer, unless the firmware handles the first. If the
+ * firmware describes it in an ACPI table, Linux drives it with `wdat_wdt` instead of `iTCO_wdt`.
+ */
+const INTEL_TCO = ["iTCO_wdt", "wdat_wdt"];
 
 /**
  * Drives a Linux watchdog. See the kernel's Documentation/watchdog/watchdog-api.rst and
@@ -108,7 +111,7 @@ class RealWatchdog implements Watchdog {
   }
 
   isOnTime(): boolean {
-    return this.#read().identity !== INTEL_TCO;
+    return !INTEL_TCO.includes(this.#read().identity);
   }
 
   feed(): void {

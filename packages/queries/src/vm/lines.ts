@@ -393,7 +393,7 @@ export function proofNeeded(line: VmLine): string | null {
   const silent = `when node ${host} is silent`;
   if (hasDevice && !line.unprotected) return `${silent}, its power device switches it off first`;
   if (watchdogS !== null && !line.unprotected)
-    return `${silent}, it waits until the watchdog has certainly reset that host: a token and ${3 * (watchdogS + 1)} s, or twice that with Intel's iTCO_wdt`;
+    return `${silent}, it waits until the watchdog has certainly reset that host: a token and ${3 * (watchdogS + 1)} s, or twice that with iTCO_wdt or wdat_wdt`;
   return `${silent}, it waits until you switch that host off and confirm it: quorate node confirm-off ${host}`;
 }
 
