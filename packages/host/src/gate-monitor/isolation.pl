@@ -40,9 +40,42 @@ sub list_links {
   return map {
     my ($index, $name, $flags, $group) = /^(\d+): ([^:@]+)\S* <([^>]*)>.*? group (\S+)/;
     my $user = $name =~ /^qv([\da-f]{7})\./ ? $FIRST_VM_USER + hex($1) : $group;
-    my $has_stp = / master (\S+)/ && $has_stp{$1};
-    +{ index => $index, name => $name, user => $user, is_up => scalar($flags =~ /\bUP\b/), has_stp => $has_stp };
+    my ($master) = / master (\S+)/;
+    +{
+      index => $index, name => $name, user => $user, is_up => scalar($flags =~ /\bUP\b/),
+      has_stp => $master && $has_stp{$master}, is_bridged_tap => $master && scalar(/ tun type tap /),
+    };
   } @lines;
+}
+
+sub names_in {
+  opendir(my $entries, $_[0]) or return;
+  return readdir($entries);
+}
+
+# A stat of a descriptor would hang with its NFS server. Its link and its fdinfo do not.
+sub taps_of {
+  my ($process) = @_;
+  return if (readlink("$process/ns/net") // "") ne readlink("/proc/self/ns/net");
+  my @descriptors = grep { (readlink("$process/fd/$_") // "") eq "/dev/net/tun" } names_in("$process/fd");
+  return map {
+    my $info;
+    open($info, "<", "$process/fdinfo/$_") ? map { /^iff:\t(\S+)/ } readline($info) : ();
+  } @descriptors;
+}
+
+# A tap that was attached while Quorate was down has no device group, so it belongs to the process that has it open.
+# The links were listed earlier and are changed by index, so this cannot hit a later tap of the same name.
+# A tap without a bridge is left alone, because it would lose its routes. A container sees no VM's process.
+sub assign_attached_taps {
+  my ($is_isolated, @links) = @_;
+  my %unassigned = map { $_->{name} => $_ } grep { $_->{is_bridged_tap} } @links;
+  return if !%$is_isolated || !%unassigned;
+  for my $process (map { "/proc/$_" } grep { /^\d+$/ } names_in("/proc")) {
+    my $user = (stat($process))[4] // next;
+    next if !$is_isolated->{$user};
+    $_->{user} = $user for map { $unassigned{$_} // () } taps_of($process);
+  }
 }
 
 # STP holds a port back for 30 s when it is set up again, and the kernel refuses to shorten that. So such a tap gets
@@ -71,11 +104,10 @@ sub change_filters {
 # Only the links that have a file in the directory are set up again, because an administrator may have set others down.
 sub change_links {
   my ($directory, $is_isolated, @links) = @_;
-  my (@commands, %keeps_file);
+  my @commands;
   for my $link (@links) {
     my $path = "$directory/down.$link->{index}";
     if ($is_isolated->{ $link->{user} }) {
-      $keeps_file{$path} = 1;
       next if !$link->{is_up} || $link->{is_filtered};
       open(my $file, ">", $path) or warn "$path: $!\n";
       push @commands, "link set dev if$link->{index} down";
@@ -83,7 +115,12 @@ sub change_links {
       push @commands, "link set dev if$link->{index} up";
     }
   }
-  ip_batch(["-force"], @commands) or return 0;
+  return ip_batch(["-force"], @commands);
+}
+
+sub forget_freed_links {
+  my ($directory, $is_isolated, @links) = @_;
+  my %keeps_file = map { ("$directory/down.$_->{index}" => 1) } grep { $is_isolated->{ $_->{user} } } @links;
   opendir(my $entries, $directory) or return 0;
   unlink(grep { !$keeps_file{$_} } map { "$directory/$_" } grep { /^down\./ } readdir($entries));
   return 1;
@@ -127,8 +164,15 @@ sub isolate_only {
   }
   my @families = ("-4", -e "/proc/net/if_inet6" ? "-6" : ());
   my @results = map { eval { change_rules($_, \%is_isolated) } // do { warn $@; 0 } } @families;
-  push @results, change_filters($directory, \%is_isolated, @links);
-  push @results, change_links($directory, \%is_isolated, @links);
+  my $change = sub {
+    push @results, change_filters($directory, \%is_isolated, @_);
+    return change_links($directory, \%is_isolated, @_);
+  };
+  # The search takes a while on a host with many VMs, and their storage links must not wait for it.
+  my $are_known_changed = $change->(grep { is_vm_user($_->{user}) } @links);
+  my @others = grep { !is_vm_user($_->{user}) } @links;
+  assign_attached_taps(\%is_isolated, @others);
+  push @results, $change->(@others) && $are_known_changed && forget_freed_links($directory, \%is_isolated, @links);
   push @results, ip_batch([], "link delete $BRIDGE") if $bridge && !@users;
   return !grep { !$_ } @results;
 }

@@ -13,6 +13,9 @@ import { ALPHA, BETA, RealVmWorld, STORAGE } from "./vm-gate-world.ts";
 const [SERVER = { address: "", port: 0 }] = STORAGE;
 const USER = vmUser(ALPHA.number);
 const WAY_OUT = "nft list tables | sed -n 's/^table .* quorate_machines$/delete &/p' | nft -f -";
+/** Creates a tap as libvirt does, and runs a command that inherits it. 0x400454ca is TUNSETIFF. */
+const WITH_TAP = `$^F = 9; open(my $tap, "+<", "/dev/net/tun") or die $!;
+ioctl($tap, 0x400454ca, my $request = pack("Z16 S x22", shift, 0x1002)) or die $!; exec @ARGV`;
 
 describe("the gate monitor", { timeout: 60_000 }, () => {
   let world: RealVmWorld;
@@ -107,6 +110,31 @@ describe("the gate monitor", { timeout: 60_000 }, () => {
     expect(server.outputLines).toEqual(["listening"]);
     expect(await world.connects(0, storage)).toBe(true);
     expect(await world.guestReaches(BETA, 0)).toBe(true);
+  });
+
+  test("isolates the taps that were attached while Quorate was down, and only those of that VM", async () => {
+    const attach = async (tap: string, user: number, namespace = world.cable.host) => {
+      const qemu = ["setpriv", `--reuid=${user}`, "sh", "-c", "echo ready; exec cat"];
+      const command = ["nsenter", `--net=/run/netns/${namespace}`, "perl", "-e", WITH_TAP, tap, ...qemu];
+      await world.startProcess(command).waitForLine("ready");
+      run("ip", "-n", namespace, "link", "set", tap, "up");
+    };
+    const taps = { vnet0: USER, vnet1: vmUser(BETA.number), vnet2: 64_055, routed: USER };
+    const down = () => Object.keys(taps).filter(isDown);
+    await open(60_000, { vm: "beta", network: true, storage: true, endless: true });
+    for (const [tap, user] of Object.entries(taps)) await attach(tap, user);
+    inHost("for tap in vnet0 vnet1 vnet2; do ip link set $tap master br0; done");
+    // In another namespace, the same name is another tap.
+    await attach("vnet2", USER, world.cable.peer);
+    await open(0, { vm: "beta", network: true, storage: true, endless: true });
+    await expect.poll(down, { timeout: 10_000 }).toEqual(["vnet0"]);
+    await attach("vnet3", USER);
+    inHost("ip link set vnet3 master br0");
+    await until("the later tap is down", () => isDown("vnet3"));
+    expect(down()).toEqual(["vnet0"]);
+    answer("owned");
+    await until("the bridge is gone", () => !routing().includes("quorate-drop"));
+    expect([down(), isDown("vnet3")]).toEqual([[], false]);
   });
 
   test("isolates at the end of a grace during which the ruleset was flushed, but not an unprotected VM", async () => {
