@@ -1,4 +1,4 @@
-import { rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CLUSTER_CONF, mentioning, temporaryDirectory } from "@quorate/testing";
 import { expect, it, onTestFinished, vi } from "vitest";
@@ -24,6 +24,7 @@ case "$*" in
 esac
 node=$(echo "$*" | sed 's/.* node\(.\)\.invalid .*/\1/')
 script=$(cat)
+echo "$script" | grep -o -e "touch -d '.*'" -e 'rm -f .*clear-replication' >> "$0.requests.$node"
 case $script in *from=*before*)
   if [ "$node $FAULT" = "8 install" ]; then echo "No space left on device" >&2; exit 1; fi
   touch "$0.$node"
@@ -56,8 +57,8 @@ END
 `;
 
 it.each([
-  { fault: "start", code: "REQUEST_TIMEOUT", upgraded: "node4.invalid, node8.invalid" },
-  { fault: "install", code: "TOOL_FAILED", upgraded: "node4.invalid" },
+  { fault: "start", code: "REQUEST_TIMEOUT", upgraded: "node4.invalid, node8.invalid", held: [8] },
+  { fault: "install", code: "TOOL_FAILED", upgraded: "node4.invalid", held: [] },
 ])("an upgrade that stops at a failed $fault names the hosts that have the new version", async (row) => {
   vi.stubEnv("FAULT", row.fault);
   const directory = temporaryDirectory();
@@ -79,4 +80,7 @@ it.each([
     message: mentioning(`version 1.0 already: ${row.upgraded}.`),
   });
   expect(String(error)).not.toContain("node2");
+  // Only a host that has the older package, and may still run the newer processes, has to stay in clear.
+  const requests = (node: number) => readFileSync(join(directory, `ssh.requests.${node}`), "utf8");
+  expect(NODES.filter((node) => !requests(node).endsWith("clear-replication\n"))).toEqual(row.held);
 });

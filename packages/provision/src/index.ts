@@ -45,6 +45,7 @@ export {
   ALLOW_ENCRYPTION_SCRIPT,
   ANNOUNCE_DOWNGRADE_SCRIPT,
   CLEAR_REPLICATION_SCRIPT,
+  HOLD_CLEAR_REPLICATION_SCRIPT,
   AWAIT_ROLLING_RESTART_SCRIPT,
   END_DOWNGRADE_SCRIPT,
 } from "./plan/scripts/package.ts";
@@ -89,7 +90,14 @@ export { choosePackages, sendPackage } from "./ssh/install.ts";
 export { findMembers, type Members, sshNameOf } from "./ssh/members.ts";
 export { type PackageFile, readPackage } from "./ssh/package-file.ts";
 export { storeSshNames } from "./ssh/ssh-names.ts";
-export { Connections, type HostShell, outputOf, type ShellResult, sshSettings } from "./ssh/ssh.ts";
+export {
+  Connections,
+  type HostShell,
+  outputOf,
+  type ShellResult,
+  SSH_FAILED,
+  sshSettings,
+} from "./ssh/ssh.ts";
 export { waitForCluster } from "./ssh/wait-for-cluster.ts";
 export { firewalledHosts, openPortsScript } from "./plan/firewall.ts";
 export { selfTestOn } from "./ssh/self-test.ts";

@@ -6,9 +6,12 @@ import {
   ANNOUNCE_DOWNGRADE_SCRIPT,
   CLEAR_REPLICATION_SCRIPT,
   END_DOWNGRADE_SCRIPT,
+  HOLD_CLEAR_REPLICATION_SCRIPT,
   type HostSet,
   type Member,
   scriptError,
+  type ShellResult,
+  SSH_FAILED,
 } from "@quorate/provision";
 
 export const LEASE_GRACE: VmFeature = "lease-grace";
@@ -46,17 +49,27 @@ export async function allowLeaseGrace(members: readonly Member[], set: HostSet):
   await Promise.all(members.map(({ host }) => set.shell(host).run(END_DOWNGRADE_SCRIPT)));
 }
 
-/**
- * Returns once no host encrypts its replicated disks, which stay connected. Those that still can begin again when the
- * result is disposed of. `repeat` is for a request that has expired, or that a reboot has removed. Throws QuorateError.
- */
+/** Disposing of it lets the hosts encrypt again, except one whose processes may yet be replaced by the older version. */
+export interface ClearReplication extends AsyncDisposable {
+  /** Renews the request, and waits again if it had expired or a reboot had removed it. Throws QuorateError. */
+  repeat(): Promise<void>;
+  /** Runs the script only if that host replicates in clear, and keeps it so until `release`. */
+  install(host: string, script: string): Promise<ShellResult>;
+  release(host: string): void;
+}
+
+/** Returns once no host encrypts its replicated disks, which stay connected. Throws QuorateError. */
 export async function endEncryption(
   members: readonly Pick<Member, "host">[],
   set: Pick<HostSet, "shell">,
   progress: (text: string) => void,
   wait = END_WAIT,
-): Promise<AsyncDisposable & { repeat(): Promise<void> }> {
-  const runOnAll = (script: string) => Promise.all(members.map(({ host }) => set.shell(host).run(script)));
+): Promise<ClearReplication> {
+  const held = new Set<string>();
+  const runOnAll = (script: string) =>
+    Promise.all(
+      members.map(({ host }) => set.shell(host).run(held.has(host) ? HOLD_CLEAR_REPLICATION_SCRIPT : script)),
+    );
   // A host that cannot be reached has another exit code, and stops the upgrade by itself.
   const encrypting = async () => {
     const results = await runOnAll(CLEAR_REPLICATION_SCRIPT);
@@ -76,8 +89,17 @@ export async function endEncryption(
       "See whether Quorate runs there and on the hosts of the other copies: quorate status. Then run the same command again.",
     );
   };
+  const install = async (host: string, script: string) => {
+    const hold = await set.shell(host).run(HOLD_CLEAR_REPLICATION_SCRIPT);
+    if (hold.code !== 0)
+      return { ...hold, stderr: hold.stderr || "its replicated disks are encrypted again" };
+    const result = await set.shell(host).run(script);
+    // The installation goes on without its connection.
+    if (result.code === 0 || result.code === SSH_FAILED) held.add(host);
+    return result;
+  };
   await repeat();
-  return { repeat, [Symbol.asyncDispose]: allow };
+  return { repeat, install, release: (host) => void held.delete(host), [Symbol.asyncDispose]: allow };
 }
 
 function isInUse(hosts: readonly Member["facts"][]): boolean {

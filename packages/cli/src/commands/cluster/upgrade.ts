@@ -3,6 +3,7 @@ import { findNode } from "@quorate/queries";
 import { type NodeId, printable, QuorateError } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import {
+  ALLOW_ENCRYPTION_SCRIPT,
   UPLOAD_PACKAGE_SCRIPT,
   chooseActor,
   featuresBefore,
@@ -39,7 +40,13 @@ import {
 import type { Output, CommandResult } from "../../output.ts";
 import { withSession, type SessionOptions } from "../../ssh-session.ts";
 import { formatTable } from "../../table.ts";
-import { allowLeaseGrace, endEncryption, endLeaseGrace, LEASE_GRACE } from "./downgrade.ts";
+import {
+  allowLeaseGrace,
+  type ClearReplication,
+  endEncryption,
+  endLeaseGrace,
+  LEASE_GRACE,
+} from "./downgrade.ts";
 
 export interface UpgradeOptions extends SessionOptions {
   /** Whether to go back to the previous version. */
@@ -126,6 +133,7 @@ export async function upgrade(
       set,
       packages,
       before,
+      inClear,
       hosts: found.hosts,
       touched: new Set(),
       proved: new Set(),
@@ -205,6 +213,8 @@ interface UpgradeContext {
   set: HostSet;
   packages: ReadonlyMap<string, PackageFile>;
   before: HealthBaseline;
+  /** Null unless the version cannot encrypt replicated disks. */
+  inClear: ClearReplication | null;
   /** The hosts' facts from the latest inspection. */
   hosts: Hosts;
   /** The hosts that were changed since that inspection. */
@@ -252,12 +262,16 @@ async function act(
       return await shell.run(SAVE_PACKAGE_SCRIPT);
     case "bring":
       return await sendPackage(shell, UPLOAD_PACKAGE_SCRIPT, facts, context.packages);
-    case "install":
-      return await shell.run(
+    case "install": {
+      const script =
         step.from === "folder"
           ? toDirectoryScript(step.version)
-          : installStoredScript(step.from, step.version),
-      );
+          : installStoredScript(step.from, step.version);
+      if (context.inClear !== null) return await context.inClear.install(step.host, script);
+      // A downgrade that was killed during its installation has left the request here.
+      await shell.run(ALLOW_ENCRYPTION_SCRIPT);
+      return await shell.run(script);
+    }
     case "prove":
       return await waitUntilHealthy(context, shell);
   }
@@ -274,6 +288,7 @@ async function waitUntilHealthy(context: UpgradeContext, shell: HostShell): Prom
     if (regression === null) {
       for (const { host } of members)
         if (context.hosts.get(host)?.version === target.version) proved.add(host);
+      for (const host of proved) context.inClear?.release(host);
       return { code: 0, stdout: "", stderr: "" };
     }
     last = regression;

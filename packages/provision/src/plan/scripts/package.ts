@@ -46,11 +46,18 @@ export const ANNOUNCE_DOWNGRADE_SCRIPT = shellScript([
 
 export const END_DOWNGRADE_SCRIPT = shellScript([`rm -f /run/quorate/${DOWNGRADE_MARKER}`]);
 
-/** Asks the node to replicate in clear, and succeeds once its kernel does. It can be repeated. */
-export const CLEAR_REPLICATION_SCRIPT = shellScript([
-  `[ ! -d /run/quorate ] || touch /run/quorate/${CLEAR_REPLICATION_MARKER}`,
-  `! ip xfrm policy list 2>/dev/null | grep -q 'reqid ${IPSEC_REQID} '`,
-]);
+function clearReplicationScript(date: string): string {
+  return shellScript([
+    `[ ! -d /run/quorate ] || touch -d '${date}' /run/quorate/${CLEAR_REPLICATION_MARKER}`,
+    `! ip xfrm policy list 2>/dev/null | grep -q 'reqid ${IPSEC_REQID} '`,
+  ]);
+}
+
+/** Asks the node to replicate in clear for a few minutes, and succeeds once its kernel does. It can be repeated. */
+export const CLEAR_REPLICATION_SCRIPT = clearReplicationScript("now");
+
+/** The same for an hour. An installation outlives the command, and the restart after it waits that long for live migrations. */
+export const HOLD_CLEAR_REPLICATION_SCRIPT = clearReplicationScript("1 hour");
 
 export const ALLOW_ENCRYPTION_SCRIPT = shellScript([`rm -f /run/quorate/${CLEAR_REPLICATION_MARKER}`]);
 

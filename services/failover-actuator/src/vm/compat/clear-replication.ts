@@ -3,8 +3,8 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { CLEAR_REPLICATION_MARKER } from "@quorate/contracts";
 
-/** `quorate upgrade` may be killed. The marker is needed until one host of each pair has the older version. */
-const MARKER_LIFETIME_MS = 60 * 60_000;
+/** `quorate upgrade` may be killed. It renews the marker after each step, and dates it ahead for an installation. */
+const MARKER_LIFETIME_MS = 5 * 60_000;
 
 export function isClearReplicationAsked(runDir: string, nowMs = Date.now()): boolean {
   const marker = statSync(join(runDir, CLEAR_REPLICATION_MARKER), { throwIfNoEntry: false });
