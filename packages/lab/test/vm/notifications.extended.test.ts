@@ -1,5 +1,6 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { defineGuests, guestsOn, readVms } from "../../src/guest/managed-vms.ts";
+import { isOutsideNode } from "../../src/processes.ts";
 import { LIMIT_MS, ProductLab } from "../product-lab.ts";
 import { type Notifications, NotificationSchema, startNotifications } from "../support/notifications.ts";
 import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
@@ -19,6 +20,7 @@ async function allRun(asked: number) {
 }
 
 const news = () => messages.received.slice(mark).map(({ scope, state }) => `${scope} ${state}`);
+const messageWith = (code: string) => messages.received.slice(mark).find(({ codes }) => codes.includes(code));
 const problemsOn = async (id: number) => (await product.status(id))?.degraded.map(({ code }) => code);
 
 describe("notifications of real hosts", { timeout: 400_000 }, () => {
@@ -96,6 +98,31 @@ describe("notifications of real hosts", { timeout: 400_000 }, () => {
       "host closed",
       "host opened",
     ]);
+  });
+
+  it("tell of a forced stop", async () => {
+    await allRun(2);
+    await product.shell(2, "quorate vm stop --force vm2 && quorate vm start vm2");
+    const opened = await messages.first({ state: "opened" }, mark);
+    expect(opened).toMatchObject({ vms: ["vm2"], codes: ["VM_ENDED_HARD"] });
+    await messages.first({ state: "closed", id: opened.id });
+  });
+
+  it("tell of a flush of nftables beside a fenced VM, once its frozen node is back", async () => {
+    const { master } = await product.converged();
+    const host = (await allRun(master)).find(({ vm }) => vm === "vm1")?.node ?? 0;
+    await product.lab.freeze(host, isOutsideNode);
+    await product.shell(host, "nft flush ruleset");
+    await expect.poll(() => product.shell(host, "ip rule"), POLL).toContain("uidrange");
+    await product.lab.thaw(host);
+    await expect
+      .poll(() => messageWith("VM_GATE_MISSING")?.text, POLL)
+      .toMatch(/while vm1 had to be cut off/);
+    // The problem would otherwise last for a day.
+    await product.lab.signalNamed(host, "failover-actuator", "SIGKILL");
+    const ids = (wanted: string) =>
+      messages.received.flatMap(({ id, state }) => (state === wanted ? id : []));
+    await expect.poll(() => ids("opened").filter((id) => !ids("closed").includes(id)), POLL).toEqual([]);
   });
 
   it("are tested by a command, and missed by status where a file is refused or missing", async () => {
