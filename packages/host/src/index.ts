@@ -66,7 +66,7 @@ export { isVmLink, VM_USER_FIRST, VM_USER_LAST, vmNumber, vmUser, tapName } from
 export { hostProcessor } from "./hypervisor/processor.ts";
 export { snapshotObstacle } from "./hypervisor/migration-job.ts";
 export { followDisks, keepSnapshots, runningDisks } from "./definition/running-disks.ts";
-export { isSameDefinition } from "./definition/same-definition.ts";
+export { contentDigest, isSameDefinition } from "./definition/same-definition.ts";
 
 // The kinds of storage.
 export { applyStorageConfig, dependsOnStorageConfig } from "./storage/apply-config.ts";

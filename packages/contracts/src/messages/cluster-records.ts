@@ -97,7 +97,7 @@ export const DesiredVmSchema = z.object({
   replaces: z.array(VmIdSchema).optional(),
   /** The VM's name before `vm rename`. */
   renamedFrom: VmIdSchema.optional(),
-  /** The last output of `vm dumpxml` that was defined, as its `DefinitionCopy.source`, and the definition that it gave. */
+  /** The last output of `vm dumpxml` that was defined, as its `DefinitionCopy.source`, and the definition that it gave, as in `of`. */
   definedFrom: z.object({ source: z.string(), definition: z.string() }).optional(),
   /** The issuer of the last command. */
   by: IssuerSchema.optional(),
@@ -106,7 +106,7 @@ export type DesiredVm = z.infer<typeof DesiredVmSchema>;
 
 /** Describes XML that stems from `vm dumpxml`. */
 export const DefinitionCopySchema = z.object({
-  /** The start of the digest of the definition that was copied. */
+  /** The definition that was copied: 16 digits of its digest, and 16 of that of its content if they are known. */
   of: z.string().min(1).max(64),
   /** The same for every edit of this copy in the same file. */
   source: z.string().max(64),

@@ -1,6 +1,7 @@
 import type { Element, Node } from "@xmldom/xmldom";
 import { networkOfNic } from "./libvirt-networks.ts";
-import { child } from "./disk-layers.ts";
+import { definitionDigest } from "./definition-digest.ts";
+import { child, children } from "./disk-layers.ts";
 import { parseDomain } from "./parse-domain.ts";
 import { devicesOf } from "./xml-elements.ts";
 
@@ -9,7 +10,26 @@ import { devicesOf } from "./xml-elements.ts";
  * because they change whenever Quorate edits a definition. Throws QuorateError DEFINITION_BROKEN.
  */
 export function isSameDefinition(one: string, other: string): boolean {
-  return one === other || canonicalForm(one) === canonicalForm(other);
+  return (
+    one === other ||
+    canonicalForm(parseDomain(one, "the definition")) === canonicalForm(parseDomain(other, "the definition"))
+  );
+}
+
+/**
+ * A digest that a snapshot and its merge leave as it was, although they rewrite the disk as libvirt prints it. It does not
+ * cover backing chains. Throws QuorateError DEFINITION_BROKEN.
+ */
+export function contentDigest(xml: string): string {
+  const domain = parseDomain(xml, "the definition");
+  for (const disk of devicesOf(domain, "disk")) {
+    for (const chain of children(disk, "backingStore")) disk.removeChild(chain);
+    const sorted = [...disk.childNodes].toSorted((left, right) =>
+      left.nodeName.localeCompare(right.nodeName),
+    );
+    for (const each of sorted) disk.appendChild(each);
+  }
+  return definitionDigest(canonicalForm(domain));
 }
 
 /** Whether libvirt prints what it was given, in its own order of elements. */
@@ -18,8 +38,7 @@ export function isAsWritten(printed: string, written: string): boolean {
   return sorted(printed) === sorted(written);
 }
 
-function canonicalForm(xml: string): string {
-  const domain = parseDomain(xml, "the definition");
+function canonicalForm(domain: Element): string {
   // A libvirt network may have another bridge on each host, and the one that is stored depends on where it was resolved.
   for (const nic of devicesOf(domain, "interface"))
     if (networkOfNic(nic)?.kind != null) child(nic, "source")?.removeAttribute("bridge");

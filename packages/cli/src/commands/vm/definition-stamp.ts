@@ -4,11 +4,11 @@ import { resolve } from "node:path";
 import type { DefinitionCopy, Issuer } from "@quorate/contracts";
 import { STANDARD_INPUT } from "./definition-file.ts";
 
-const STAMP = /<!--\s*quorate: copy of definition ([0-9a-f]{16})\s*-->\r?\n?/g;
+const STAMP = /<!--\s*quorate: copy of definition ([0-9a-f]{16,32})\s*-->\r?\n?/g;
 
 /** An older host may have stored a stamp with the definition. */
-export function withStamp(xml: string, digest: string): string {
-  return `${xml.replaceAll(STAMP, "").trimEnd()}\n<!-- quorate: copy of definition ${digest.slice(0, 16)} -->\n`;
+export function withStamp(xml: string, id: string): string {
+  return `${xml.replaceAll(STAMP, "").trimEnd()}\n<!-- quorate: copy of definition ${id} -->\n`;
 }
 
 /** Returns the XML to send, and what it is a copy of if it says so. */

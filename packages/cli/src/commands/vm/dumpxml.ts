@@ -9,14 +9,12 @@ export async function dumpDefinition(paths: NodeDirs, name: string): Promise<Com
   return withVms(paths, async (bus, { nodeId }) => {
     const { own, master } = await fetchNamedVms(bus, nodeId, [name]);
     const { vm } = lineOf(vmLines(own, master), name);
-    const { xml: stored, record } = await bus.request(
-      "failover-actuator",
-      "machine-export",
-      nodeId,
-      { vm },
-      DEFINE_LIMIT_MS,
-    );
-    const xml = withStamp(stored, record.definition);
+    const {
+      xml: stored,
+      record,
+      copyId,
+    } = await bus.request("failover-actuator", "machine-export", nodeId, { vm }, DEFINE_LIMIT_MS);
+    const xml = withStamp(stored, copyId ?? record.definition.slice(0, 16));
     return { json: { vm, xml }, text: xml };
   });
 }

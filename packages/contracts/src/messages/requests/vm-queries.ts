@@ -212,6 +212,8 @@ export const VM_QUERIES = {
       firmware: FirmwareContentsSchema.optional(),
       /** The VM's UUID and each disk that it writes to. Two parts that share a key are the same. */
       parts: z.array(z.object({ name: z.string(), keys: z.array(z.string()) })).optional(),
+      /** What `DefinitionCopy.of` is for this text. */
+      copyId: z.string().optional(),
     }),
   })),
   /** Asks the master how each VM of this host would leave it. `replicated` names such VMs of all hosts. */

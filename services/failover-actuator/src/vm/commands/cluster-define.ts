@@ -33,7 +33,7 @@ import {
 import { type NameDeps, refuseCommon, refuseUnmanaged } from "./clashes.ts";
 import { diskOfBoth, type Writer } from "./disk-clash.ts";
 import { type OtherVm, type OtherVms, vmsNear } from "./other-vms.ts";
-import { refuseOutdatedCopy } from "./outdated-copy.ts";
+import { copyIdOf, refuseOutdatedCopy } from "./outdated-copy.ts";
 
 export type DecideDeps = NameDeps & BasisDeps & { readonly definitions: Pick<Definitions, "get"> };
 export type AdoptDeps = BasisDeps &
@@ -72,7 +72,7 @@ export async function decideDefinition(
   const { name: vm } = parsed;
   const { stored, desired, current } = basisOf(deps, vm, others.replica);
   const { prio, wanted, restored, copy, by = null } = request;
-  const definedFrom = copy === undefined ? undefined : { source: copy.source, definition: known.digest };
+  const definedFrom = copy === undefined ? undefined : { source: copy.source, definition: copyIdOf(known) };
   const node = request.node ?? deps.vmLoop.host.config.node;
   const isNew = current === undefined || current.record.wanted === "undefined";
   if (request.basedOn !== undefined && (isNew || request.basedOn !== definitionSerial(desired)))

@@ -5,6 +5,7 @@ import { withLibvirtNetworks } from "@quorate/host/resources";
 import { exportFirmware } from "../firmware/commands.ts";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import type { Definitions } from "../inventory/definitions.ts";
+import { copyIdOf } from "./outdated-copy.ts";
 import { type ReplicaDeps, replicaIfNeeded } from "./record-command.ts";
 
 type ExportDeps = ReplicaDeps & {
@@ -31,7 +32,9 @@ export async function exportVm(deps: ExportDeps, vm: VmId, withFirmware?: "newes
     ...(withFirmware !== undefined && parsed !== null
       ? { firmware: await exportFirmware(deps.firmware, xml, withFirmware) }
       : {}),
-    ...(parsed === null ? {} : { parts: partsOf(parsed) }),
+    ...(parsed === null
+      ? {}
+      : { parts: partsOf(parsed), copyId: copyIdOf({ digest: record.definition, xml }) }),
   };
 }
 

@@ -7,10 +7,16 @@ import {
   quotedForShell,
 } from "@quorate/contracts";
 import type { StoredRecord } from "@quorate/core-vm";
-import { isSameDefinition } from "@quorate/host";
+import { contentDigest, followDisks, isSameDefinition } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 
 const LINES_LIMIT = 10;
+const HALF = 16;
+
+/** Names a definition by its text, and by its content, which outlasts a backup's snapshot. */
+export function copyIdOf({ digest, xml }: { readonly digest: string; readonly xml: string }): string {
+  return digest.slice(0, HALF) + contentDigest(xml).slice(0, HALF);
+}
 
 /**
  * Throws QuorateError UNSAFE unless the stored definition is the one that was copied, or has come from the same file.
@@ -22,10 +28,14 @@ export async function refuseOutdatedCopy(
   { node, record }: StoredRecord,
   last: DesiredVm["definedFrom"],
 ): Promise<void> {
-  if (copy === undefined || copy.force || record.definition.startsWith(copy.of)) return;
-  if (last?.source === copy.source && last.definition === record.definition) return;
+  if (copy === undefined || copy.force) return;
+  const ids = last?.source === copy.source ? [copy.of, last.definition] : [copy.of];
+  if (ids.some((id) => record.definition.startsWith(id.slice(0, HALF)))) return;
   const stored = await definitions.get(record.definition, [node]).catch(() => null);
   if (stored !== null && isSameDefinition(stored.xml, xml)) return;
+  const hasContent = stored !== null && ids.some((id) => id.slice(HALF) === copyIdOf(stored).slice(HALF));
+  // The copy may name a backing image that has been merged since.
+  if (hasContent && followDisks(xml, stored.xml, null) === null) return;
   const differences = [
     ...linesOnlyIn(stored?.xml ?? "", xml).map((line) => `remove ${line}`),
     ...linesOnlyIn(xml, stored?.xml ?? xml).map((line) => `add ${line}`),
