@@ -9,6 +9,7 @@ import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
 const POLL = { timeout: LIMIT_MS, interval: 500 };
 const BASE = "/var/lib/disks/base";
 const OVERLAY = "/var/lib/disks/overlay";
+const SNAPSHOT = `virsh snapshot-create-as tiny --disk-only --no-metadata --diskspec vda,file=${OVERLAY}`;
 const TINY = tinyDomainXml("tiny", 2).replace(`${DEFINITION_DIRECTORY}/tiny.raw`, BASE);
 const write = (pattern: number) =>
   `virsh qemu-monitor-command tiny --hmp 'qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend "write -f -P ${pattern} 0 64k"'`;
@@ -44,8 +45,7 @@ describe.runIf(process.arch === "x64")("a VM whose newest image is in doubt", { 
   afterAll(() => product.down());
 
   it("starts from the overlay of a snapshot that nobody has seen", async () => {
-    const snapshot = `virsh snapshot-create-as tiny --disk-only --no-metadata --diskspec vda,file=${OVERLAY}`;
-    await crashUnseenAfter(`${snapshot}; ${write(1)}`);
+    await crashUnseenAfter(`${SNAPSHOT}; ${write(1)}`);
     const [other = ""] = await choicesFor("tiny");
     await product.shell(4, "quorate vm start tiny");
     await expect(product.shell(4, "quorate vm start tiny --image /x")).rejects.toThrow(OVERLAY);
@@ -59,7 +59,31 @@ describe.runIf(process.arch === "x64")("a VM whose newest image is in doubt", { 
     const [other = ""] = await choicesFor("tiny");
     await product.shell(4, `${other} --wait`);
     expect(await diskOfTiny()).toContain(BASE);
-    await product.shell(4, "quorate vm stop --force tiny");
+  });
+
+  it("takes a copy of its definition from before a snapshot and its merge", async () => {
+    const stored = () => product.shell(2, "quorate vm dumpxml tiny");
+    await product.shell(2, `quorate vm stop --force --wait tiny; echo "${TINY}" | quorate vm define -`);
+    await product.shell(2, "quorate vm start --wait tiny; quorate vm dumpxml tiny > /tmp/copy.xml");
+    await product.shell(2, `rm -f ${OVERLAY}; ${SNAPSHOT}`);
+    await expect.poll(stored, POLL).toContain(OVERLAY);
+    await product.shell(2, `virsh blockcommit tiny vda --active --pivot && rm ${OVERLAY}`);
+    await expect.poll(stored, POLL).not.toContain(OVERLAY);
+    await product.shell(2, "sed 's,</uuid>,&<title>Edited</title>,' /tmp/copy.xml | quorate vm define -");
+  });
+
+  it("is not released with an overlay that no start has found yet", async () => {
+    await product.lab.freeze(2, isNotOurs);
+    await product.shell(2, `set -e; ${SNAPSHOT}; ${write(3)}; kill -KILL $(cat /run/libvirt/qemu/tiny.pid)`);
+    await product.lab.kill(2);
+    await expect
+      .poll(() => product.shell(4, "quorate vm stop tiny && echo stored || true"), POLL)
+      .toContain("stored");
+    await product.lab.start(2);
+    const release = () => product.shell(2, "quorate vm release tiny --yes 2>&1 || true");
+    await expect.poll(release, POLL).toMatch(/in doubt[^]*quorate vm start tiny/);
+    await product.shell(2, `rm ${OVERLAY} && quorate vm release tiny --yes`);
+    await product.converged();
   });
 
   it("fails over from its stored image after a copy that had not switched", async () => {

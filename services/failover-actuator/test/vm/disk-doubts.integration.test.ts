@@ -1,6 +1,6 @@
 /** From a block job that a host reports, through its failure, to the start from the image that was chosen. */
 import { mentioning, until } from "@quorate/testing";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { serveRecords } from "./support/serve-records.ts";
 import { configFor, type VmHost, VmSite } from "./support/vm-site.ts";
 
@@ -117,6 +117,16 @@ it.each([
 ])("refuses to %s a stopped VM whose image is in doubt", async (_, command) => {
   await stopInDoubt();
   await expect(command()).rejects.toMatchObject({ code: "UNSAFE", hint: expect.stringContaining(COPY) });
+});
+
+it("examines the images of a VM that has crashed before it is released", async () => {
+  await stopInDoubt();
+  const disks = heard()?.diskDoubts?.disks ?? [];
+  await choose(COPY);
+  await until("it is chosen", () => heard()?.chosenImages !== undefined, { details });
+  vi.spyOn(two.components.presence, "doubtsBeforeStart").mockResolvedValueOnce(disks);
+  await expect(release()).rejects.toMatchObject({ code: "UNSAFE", hint: mentioning("quorate vm start vm1") });
+  await expect(release()).resolves.toMatchObject({ isRunning: false });
 });
 
 it("keeps the cluster from going back to 1.1.0 until the image is chosen", async () => {

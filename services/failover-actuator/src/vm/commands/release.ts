@@ -3,6 +3,7 @@ import { type Issuer, QuorateError, quotedForShell, refuseInDoubt, type VmRecord
 import {
   afterCommand,
   dependenciesAfterRelease,
+  type Inventory,
   matchDomains,
   processToHandBack,
   refuseToHandBack,
@@ -12,7 +13,7 @@ import {
   vmsRelyingOnWatchdog,
 } from "@quorate/core-vm";
 import type { Hypervisor, VmDefinition } from "@quorate/host";
-import { hasSavedState, processStampOf } from "@quorate/host/resources";
+import { type DiskPresence, hasSavedState, plainDefinition, processStampOf } from "@quorate/host/resources";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
@@ -21,13 +22,16 @@ import type { Domains } from "../domains/domains.ts";
 import type { ReleasedVms } from "../libvirt-tools/released-vms.ts";
 import type { ToolStarts } from "../libvirt-tools/tool-starts.ts";
 import { unreplicate, type UnreplicateDeps } from "../replication/unreplicate.ts";
+import { filesOfOthers } from "../storage/others-files.ts";
 import { unknownVm } from "./desired-state.ts";
 import { basisOf, confirmation, recordCommand, requireRecords } from "./record-command.ts";
 
 type Deps = UnreplicateDeps & {
   readonly vmLoop: Pick<VmsLoop, "host" | "cluster">;
-  readonly records: Pick<ClusterRecords, "hasDefinition">;
-  readonly definitions: Pick<Definitions, "text">;
+  readonly records: Pick<ClusterRecords, "hasDefinition" | "definition">;
+  readonly definitions: Pick<Definitions, "text" | "peek">;
+  readonly inventory: Pick<Inventory, "all">;
+  readonly presence: Pick<DiskPresence, "doubtsBeforeStart">;
   readonly hypervisor: Pick<Hypervisor, "domains">;
   readonly firmware: Pick<FirmwareSync, "install">;
   readonly domains: Pick<Domains, "requireCurrent" | "prepareRelease" | "requirePlain">;
@@ -71,7 +75,7 @@ function ownRecord(deps: Deps, vm: string): VmRecord {
 
 async function refuseToRelease(deps: Deps, record: VmRecord, parsed: VmDefinition): Promise<void> {
   // libvirt goes on with the block job of a VM that runs.
-  if (record.released !== null) refuseInDoubt(record);
+  if (record.released !== null) refuseInDoubt(await examined(deps, record));
   const peers = { nodes: deps.otherNodes(), reports: deps.vmLoop.cluster.reports };
   refuseToHandBack(record, {
     uuid: parsed.uuid,
@@ -83,6 +87,20 @@ async function refuseToRelease(deps: Deps, record: VmRecord, parsed: VmDefinitio
   if (clash !== undefined)
     throw new QuorateError("MACHINE_EXISTS", `Its host lacks ${clash.what}.`, clash.remedy);
   await deps.domains.requireCurrent(parsed.uuid);
+}
+
+/** libvirt would not look for newer images. A stopped VM has no NFS client, so this looks through the host's mount. */
+async function examined(deps: Deps, record: VmRecord): Promise<VmRecord> {
+  const { definitions, inventory, presence } = deps;
+  const { vm, definition, mayBeStale, diskDoubts } = record;
+  if (mayBeStale !== true || diskDoubts !== undefined) return record;
+  const { xml } = await definitions.get(definition, deps.otherNodes());
+  const textOf = async (digest: string) =>
+    definitions.peek(digest)?.xml ?? (await deps.records.definition(digest));
+  const others = () => filesOfOthers(vm, inventory.all(), textOf);
+  const disks = await presence.doubtsBeforeStart(record, xml, plainDefinition(xml), others);
+  // `vm start --image` accepts only the doubts that a start has stored, so the remedy is a start.
+  return disks.length === 0 ? record : { ...record, diskDoubts: { definition, disks: [] } };
 }
 
 async function release(deps: Deps, command: ReleaseCommand, { uuid }: VmDefinition): Promise<void> {
