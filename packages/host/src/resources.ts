@@ -43,7 +43,11 @@ export {
   withNicsOf,
 } from "./persistent/persistent-definition.ts";
 export { withOtherImages, withOverlayDirectories } from "./definition/disk-doubts.ts";
-export { withErrorDefaults } from "./definition/error-defaults.ts";
+export {
+  hasAllErrorDefaults,
+  printedWithoutErrorDefaults,
+  withErrorDefaults,
+} from "./definition/error-defaults.ts";
 export { unpreparedPart } from "./persistent/compare-definitions.ts";
 export { plainSnapshot, preparedSnapshot } from "./persistent/snapshot-definitions.ts";
 export { type DiskPlace, DiskPresence } from "./persistent/disk-presence.ts";

@@ -1,11 +1,13 @@
 import { describe, expect, it } from "vitest";
 import { isOnlyNewChain } from "../src/persistent/compare-definitions.ts";
 import {
+  editToStore,
   persistentDefinition,
   plainDefinition,
   plainSnapshot,
   preparedSnapshot,
   unpreparedPart,
+  withErrorDefaults,
   withImagesOf,
 } from "../src/resources.ts";
 
@@ -75,8 +77,40 @@ it("prepares a snapshot from before an adoption and a rename, once", async () =>
   const once = await prepare(
     `<domainsnapshot><name>s</name>${STORED.replace(">a<", ">old<")}</domainsnapshot>`,
   );
-  expect(once).toBe(`<domainsnapshot><name>s</name>${PREPARED}</domainsnapshot>`);
+  expect(once).toBe(`<domainsnapshot><name>s</name>${withErrorDefaults(PREPARED)}</domainsnapshot>`);
   expect(await prepare(`${once}\n`)).toBe(`${once}\n`);
+});
+
+describe("the error defaults in libvirt's definition", () => {
+  const POLICIES = 'error_policy="enospace" rerror_policy="report"';
+  const presence = { keepExistingSnapshots: () => Promise.resolve(null), noteDropped: () => undefined };
+  function storedAfter(stored: string, edit: (xml: string) => string) {
+    const before = withErrorDefaults(persistentDefinition(stored));
+    const catalog = () => Promise.resolve({ entries: [], current: null });
+    return editToStore(
+      { vm: "a", before, after: edit(before), live: undefined, overlays: new Map(), catalog },
+      presence,
+    );
+  }
+
+  it.each([
+    ["none", /^/],
+    ["all arguments", /<qemu:commandline.*commandline>/],
+    ["one argument", /<qemu:arg value="-global"\/>/],
+    ["one pair", /<qemu:arg[^>]*><qemu:arg[^>]*>/],
+  ])("are not stored with an edit that removes %s of them", async (_, removed) => {
+    expect(await storedAfter(STORED, (xml) => xml.replace(removed, ""))).not.toMatch(
+      /commandline|error_policy/,
+    );
+  });
+
+  it("leave a shared disk the same policy if an edit sets it, and let a tool start it", async () => {
+    const edit = (xml: string) => xml.replace('error_policy="stop" rerror_policy="stop"', POLICIES);
+    const stored = (await storedAfter(marked(NFS), edit)) ?? "";
+    expect(stored).toContain(POLICIES);
+    const prepared = persistentDefinition(stored);
+    expect(unpreparedPart(withErrorDefaults(prepared), prepared)).toBeNull();
+  });
 });
 
 describe("what a released VM leaves to libvirt", () => {

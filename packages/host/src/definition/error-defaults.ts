@@ -16,12 +16,13 @@ const GLOBALS = DEVICES.flatMap((driver) =>
 );
 /** What QEMU does by itself. A local disk keeps that, so that its guest can deal with a bad sector. */
 const QEMU_POLICIES = Object.entries({ error_policy: "enospace", rerror_policy: "report" });
+const PRINTED_GLOBAL = / *<qemu:arg value='-global'\/>\s*<qemu:arg value='(.*)'\/>\n/g;
 
 export function hasErrorDefaults(xml: string): boolean {
   return GLOBALS.every((value) => xml.includes(value));
 }
 
-/** Takes the XML for a new process, whose shared disks are prepared. */
+/** Takes XML from which a process may be started, whose shared disks are prepared. */
 export function withErrorDefaults(xml: string): string {
   const domain = parseDomain(withoutErrorDefaults(xml), "the definition");
   const document = domain.ownerDocument as Document;
@@ -40,24 +41,43 @@ export function withErrorDefaults(xml: string): string {
 
 /** Undoes `withErrorDefaults`. No stored definition has them, because 1.1.0 ends a VM's failover for any argument. */
 export function withoutErrorDefaults(xml: string): string {
-  if (!hasErrorDefaults(xml)) return xml;
+  return hasErrorDefaults(xml) ? withoutAnyErrorDefaults(xml) : xml;
+}
+
+/** Also removes what a tool has left of them. The disks at the targets `kept` keep their policies. */
+export function withoutAnyErrorDefaults(xml: string, kept: readonly string[] = []): string {
   const domain = parseDomain(xml, "the definition");
   const all = [...domain.getElementsByTagNameNS(QEMU_NAMESPACE, "arg")];
+  const valueAt = (index: number) => attribute(all[index], "value");
   // libvirt lists them together with the definition's own.
-  const ours = all.flatMap((each, index) =>
-    GLOBALS.includes(attribute(each, "value")) ? all.slice(index - 1, index + 1) : [],
+  const ours = all.filter((_, index) =>
+    GLOBALS.includes(valueAt(index + Number(valueAt(index) === "-global"))),
   );
   for (const argument of ours) {
     const commandLine = argument.parentNode as Element;
     commandLine.removeChild(argument);
     if (commandLine.getElementsByTagName("*").length === 0) domain.removeChild(commandLine);
   }
-  for (const disk of disksOf(domain).values()) {
+  for (const [target, disk] of disksOf(domain)) {
     const driver = child(disk, "driver");
-    if (QEMU_POLICIES.every(([name, value]) => attribute(driver, name) === value))
+    if (!kept.includes(target) && QEMU_POLICIES.every(([name, value]) => attribute(driver, name) === value))
       for (const [name] of QEMU_POLICIES) driver?.removeAttribute(name);
   }
   return domainText(domain);
+}
+
+/** For a snapshot that libvirt has printed. It does not parse, because catalogs are merged by libvirt's spelling of names. */
+export function printedWithoutErrorDefaults(xml: string): string {
+  if (!hasErrorDefaults(xml)) return xml;
+  return xml
+    .replaceAll(PRINTED_GLOBAL, (text, value: string) => (GLOBALS.includes(value) ? "" : text))
+    .replaceAll(/ *<qemu:commandline>\s*<\/qemu:commandline>\n/g, "")
+    .replaceAll(QEMU_POLICIES.map(([name, value]) => ` ${name}='${value}'`).join(""), "");
+}
+
+/** Whether `withErrorDefaults` has nothing to add. */
+export function hasAllErrorDefaults(xml: string): boolean {
+  return hasErrorDefaults(xml) && disksWithoutPolicy(parseDomain(xml, "the definition")).length === 0;
 }
 
 /** The disks that follow the defaults, if the process has any. Another program serves a `vhostuser` disk. */

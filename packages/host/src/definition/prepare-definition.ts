@@ -36,11 +36,14 @@ export function prepareDefinition(xml: string, { number }: { readonly number: nu
   return new XMLSerializer().serializeToString(domain);
 }
 
+/** Whether a start gives this disk `error_policy='stop'`, unless it has a policy. */
+export function pausesOnIoError(disk: Element): boolean {
+  return layersOf(disk).some((layer) => layer.type === "network" || storageOf(layer) !== null);
+}
+
 export function prepareDisks(domain: Element, number: number): void {
   const disks = devicesOf(domain, "disk");
-  for (const disk of disks)
-    if (layersOf(disk).some((layer) => layer.type === "network" || storageOf(layer) !== null))
-      pauseOnIoError(disk);
+  for (const disk of disks) if (pausesOnIoError(disk)) pauseOnIoError(disk);
   for (const disk of disks) if (mediumOf(disk) !== null) makeMediumOptional(disk);
   rewriteDisks(domain, number);
 }

@@ -1,7 +1,7 @@
 /** Compares what libvirt's tools start or have changed with what Quorate has prepared (ADR 77). */
 import type { Element } from "@xmldom/xmldom";
 import { child, children, layersOf, targetOf } from "../definition/disk-layers.ts";
-import { withoutErrorDefaults } from "../definition/error-defaults.ts";
+import { withoutAnyErrorDefaults } from "../definition/error-defaults.ts";
 import { domainText, parseDomain } from "../definition/parse-domain.ts";
 import { readDefinition } from "../definition/read-definition.ts";
 import { disksOf, isReplacedByAnother } from "../definition/running-disks.ts";
@@ -18,8 +18,8 @@ import { chainOf, SOURCE, topOf, userLabelOf } from "./persistent-definition.ts"
  * null if it may be started in the place of `prepared`. Throws QuorateError DEFINITION_BROKEN.
  */
 export function unpreparedPart(xml: string, prepared: string): string | null {
-  const known = new Set(partsOf(withoutErrorDefaults(prepared)).map(({ key }) => key));
-  const found = partsOf(withoutErrorDefaults(xml)).find(({ key }) => !known.has(key));
+  const known = new Set(partsOf(withoutAnyErrorDefaults(prepared)).map(({ key }) => key));
+  const found = partsOf(withoutAnyErrorDefaults(xml)).find(({ key }) => !known.has(key));
   if (found !== undefined) return found.name;
   const named = disksOf(parseDomain(restoreDisks(prepared), SOURCE));
   for (const [target, disk] of disksOf(parseDomain(restoreDisks(xml), SOURCE)))

@@ -1,6 +1,7 @@
 /** Rewrites the definitions in a snapshot's metadata, which a revert starts. */
 import type { Document, Element } from "@xmldom/xmldom";
 import { children, layersOf, pathOf } from "../definition/disk-layers.ts";
+import { hasErrorDefaults, withErrorDefaults, withoutErrorDefaults } from "../definition/error-defaults.ts";
 import { domainText, parseDomain } from "../definition/parse-domain.ts";
 import { disksOf } from "../definition/running-disks.ts";
 import { parseLibvirtXml, renamedElement, textAt } from "../definition/xml-elements.ts";
@@ -33,9 +34,10 @@ export function preparedSnapshot(
     const hasName = textAt(domain, "name") === name;
     for (const each of children(domain, "name")) each.textContent = name;
     const text = domainText(domain);
-    const own = withBackingImages(await resolve(withOwnPaths(domain, stored)), backing);
+    const own = withBackingImages(await resolve(withoutErrorDefaults(withOwnPaths(domain, stored))), backing);
     const prepared = persistentDefinition(withMarksOf(stored, own));
-    return hasName && unpreparedPart(text, prepared) === null ? null : prepared;
+    if (!hasName || unpreparedPart(text, prepared) !== null) return withErrorDefaults(prepared);
+    return hasErrorDefaults(text) ? null : withErrorDefaults(text);
   });
 }
 

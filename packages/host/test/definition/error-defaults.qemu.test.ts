@@ -4,13 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
 import { completeDefinition } from "../../src/definition/complete-definition.ts";
-import { withErrorDefaults } from "../../src/definition/error-defaults.ts";
+import { printedWithoutErrorDefaults, withErrorDefaults } from "../../src/definition/error-defaults.ts";
 import { unpreparedDisks, withPreparedDisks } from "../../src/definition/hotplugged-disks.ts";
 import { parseDomain } from "../../src/definition/parse-domain.ts";
 import { prepareDefinition } from "../../src/definition/prepare-definition.ts";
 import { readDefinition } from "../../src/definition/read-definition.ts";
 import { numberOf } from "../../src/definition/running-nics.ts";
 import { unpreparedPart } from "../../src/persistent/compare-definitions.ts";
+import { preparedSnapshot } from "../../src/persistent/snapshot-definitions.ts";
 import { runToolOrThrow } from "../../src/tools/run-tool.ts";
 import { definitionOf } from "../hypervisor/hypervisor-suite.ts";
 import { type OwnLibvirtd, startLibvirtd } from "../hypervisor/isolated-libvirtd.ts";
@@ -90,4 +91,24 @@ it("keeps the defaults out of stored definitions and away from older hosts, and 
       expect(text?.includes("-no-reboot")).toBe(xml !== DEFINED);
     }
   }
+});
+
+it("stores a snapshot without the defaults, and gives libvirt the same one back", async () => {
+  const defined = DEFINED.replace(
+    /<source file='(.*?)local'/,
+    "<driver type='qcow2'/><source file='$1image'",
+  );
+  writeFileSync(join(work, "web.xml"), withErrorDefaults(prepared(defined)));
+  await run(
+    "qemu-img create -f qcow2 image 1M; virsh define web.xml; virsh start web; virsh snapshot-create-as web s",
+  );
+  const printed = await run("virsh snapshot-dumpxml web s");
+  const prepare = (xml: string) => preparedSnapshot(xml, defined, (each) => Promise.resolve(each));
+  expect(await prepare(printed)).toBe(printed);
+  const stored = printedWithoutErrorDefaults(printed);
+  expect(stored).not.toMatch(/commandline|error_policy/);
+  writeFileSync(join(work, "s.xml"), await prepare(stored));
+  await run("virsh snapshot-delete web s --metadata; virsh snapshot-create web s.xml --redefine");
+  expect(await run("virsh snapshot-dumpxml web s")).toBe(printed);
+  await run("virsh undefine web --snapshots-metadata");
 });

@@ -1,4 +1,4 @@
-/** A running cluster of 7fccb395 with `libvirt_tools: follow` and a snapshot is upgraded host by host. */
+/** A running cluster of 7fccb395 with `libvirt_tools: follow` and a snapshot is upgraded host by host. One host goes back to 1.1.0. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { DEFINITION_DIRECTORY } from "../../src/guest/guests.ts";
 import { withRelease } from "../../src/releases.ts";
@@ -19,6 +19,7 @@ const on = (node: number, script: string) =>
     .then((text) => text.trim());
 const bootName = () => bootNameOf(product, 1);
 const snapshots = (node: number) => on(node, "virsh -q snapshot-list vm1 --name --topological || true");
+const persistentXml = (node: number) => on(node, "virsh dumpxml --inactive vm1");
 
 async function expectEditStored(node: number, title: string): Promise<void> {
   await on(node, `virsh desc vm1 --config --title ${title}`);
@@ -51,6 +52,7 @@ describe.runIf(process.arch === "x64")("a VM that 7fccb395 follows", { timeout: 
     const events = await product.events(2);
     await changeVersion(product, 2, "checkout");
     expect(await on(2, "virsh desc vm1 --config --title")).toBe("Released");
+    await expect.poll(() => persistentXml(2), POLL).toContain("werror");
     await expectEditStored(2, "Mixed");
     await on(2, "virsh snapshot-create-as vm1 new");
     expect(await bootName()).toBe(firstBoot);
@@ -74,6 +76,25 @@ describe.runIf(process.arch === "x64")("a VM that 7fccb395 follows", { timeout: 
     await on(4, "virsh snapshot-revert vm1 old");
     expect(await bootName()).toBe(firstBoot);
     await expectEditStored(4, "Reverted");
+    await product.converged();
+  });
+
+  it("loses the error defaults on a host that goes back, whose tools then start and revert it", async () => {
+    expect(await on(4, "virsh snapshot-create-as vm1 last; virsh snapshot-dumpxml vm1 last")).toContain(
+      "werror",
+    );
+    await expect
+      .poll(() => on(4, "cat /var/lib/quorate/log/failover-actuator.log"), POLL)
+      .toContain("snapshots (3)");
+    await changeVersion(product, 4, "a7e66e5a");
+    await expect.poll(() => persistentXml(4), POLL).not.toContain("werror");
+    await expect.poll(() => on(4, "virsh snapshot-dumpxml vm1 last"), POLL).not.toContain("werror");
+    await on(4, "virsh 'destroy vm1; start vm1'");
+    await expect.poll(bootName, POLL).not.toBe(firstBoot);
+    await on(4, "virsh snapshot-revert vm1 last");
+    expect(await bootName()).toBe(firstBoot);
+    await expectEditStored(4, "Back");
+    expect(await on(8, "quorate vm dumpxml vm1")).not.toContain("werror");
     await product.converged();
   });
 });

@@ -59,6 +59,9 @@ describe.runIf(process.arch === "x64")("devices that are added to a running VM",
 
   it("keep its failover", async () => {
     await expect.poll(() => run("virsh list --persistent --state-running"), POLL).toContain("vm1");
+    expect(await run("virsh dumpxml vm1")).toContain("property=werror");
+    await run("virsh 'destroy vm1; start vm1'");
+    await bootNameOf(product, 1);
     await run(`sed -n '/<disk/,/<.disk/{s/vda/vdb/;p}' vm2.xml > /tmp/disk.xml; truncate -s 1M /var/lib/t.iso
 virsh attach-device vm1 /tmp/disk.xml --live --config
 virsh change-media vm1 hdc /var/lib/t.iso --insert --live --config

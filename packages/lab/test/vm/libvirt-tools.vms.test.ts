@@ -56,7 +56,7 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     await on(2, "virsh setmaxmem vm1 104M --config && virsh setmem vm1 104M --config");
     await on(2, "virt-xml vm1 --edit --metadata title=Shop");
     await expect.poll(stored, POLL).toMatch(/Shop[^]*<currentMemory[^>]*>106496/);
-    expect(await stored()).not.toMatch(/seclabel|quorate-boot|"qv/);
+    expect(await stored()).not.toMatch(/seclabel|quorate-boot|"qv|werror/);
   });
 
   it.each(["shutdown", "destroy"])("leaves it off after virsh %s", async (verb) => {
@@ -198,7 +198,7 @@ until virsh domjobinfo vm1 | grep -q Outgoing; do sleep 0.1; done; virsh define 
     await expect.poll(stored, POLL).not.toContain("<interface");
     await on(home, "quorate disarm --for 5m && virsh snapshot-revert vm1 first && quorate arm");
     await expect.poll(stored, POLL).toContain("<interface");
-    await on(home, "virsh checkpoint-create-as vm1 backup");
+    expect(await on(home, "virsh checkpoint-create-as vm1 backup && virsh dumpxml vm1")).toContain("werror");
     expect(await bootName()).toBe(snapshotBoot);
   });
 

@@ -18,7 +18,7 @@ export const ALLOWED = {
   added: {
     action: "`dumpxml`",
     result:
-      "Also has the VM's own user in `<seclabel>`, the names of its taps, backing images that libvirt leaves to the images' headers, `error_policy='stop'` for fenced disks, and `startupPolicy='optional'` for media. While the VM runs, it has the [defaults for attached disks](../manual/vm-devices.md#attach-a-disk) in `<qemu:commandline>`, for which libvirt calls it `tainted`.",
+      "Also has the VM's own user in `<seclabel>`, the names of its taps, backing images that libvirt leaves to the images' headers, `error_policy='stop'` for fenced disks, and `startupPolicy='optional'` for media. It also has the [defaults for attached disks](../manual/vm-devices.md#attach-a-disk) in `<qemu:commandline>`, for which libvirt calls it `tainted`.",
     facts: [
       /^\w+\/seclabel/,
       /^\w+\/(qemu:commandline|@xmlns:qemu)/,
@@ -28,12 +28,6 @@ export const ALLOWED = {
     ],
     /** These may differ only where the plain twin has none. */
     further: /^config\/.*\/backingStore\//,
-  },
-  unprepared: {
-    action: "attaching a disk without `error_policy='stop'` to a VM that a libvirt tool has booted",
-    result:
-      "An outage gives the guest I/O errors until the VM is moved or restarted. [`status` says so](../manual/vm-devices.md#attach-a-disk).",
-    problem: "disk_unprepared",
   },
   ejected: {
     action: "inserting a medium that only this host has",

@@ -125,18 +125,12 @@ async function unreportedLoss({ host, name }: Twin): Promise<Difference[]> {
   ];
 }
 
-/** The hosts lose their link for longer than a lease. If `status` warns of a disk, its remedy comes first. */
-async function outage(scene: Scene): Promise<Difference[]> {
-  const { bed, log } = scene;
-  const { plain, managed } = scene.twins;
-  const degraded = (await statusOf(managed.host))?.degraded ?? [];
-  const differences = degraded.some(({ code }) => code === ALLOWED.unprepared.problem)
-    ? await move(scene)
-    : [];
+/** The hosts lose their link for longer than a lease. */
+async function outage({ bed, log, twins: { plain, managed } }: Scene): Promise<Difference[]> {
   const script = `ip link set eth0 down; sleep ${(2 * bed.tokenMs) / 1000}; ip link set eth0 up`;
   log(`on ${plain.host.name} and ${managed.host.name}: ${script}`);
   await Promise.all([plain, managed].map(({ host }) => host.run(script)));
-  return [...differences, ...(await untilWhole(bed))];
+  return await untilWhole(bed);
 }
 
 export const DISTURB: Record<Disturbance, (scene: Scene) => Promise<Difference[]>> = {

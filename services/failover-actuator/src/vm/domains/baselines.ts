@@ -43,7 +43,7 @@ export class Baselines {
     if (isSameJson(baseline, this.#all.get(domain.uuid))) return;
     // If this fails, the write fails too and reports the cause.
     await mkdir(this.#directory, { recursive: true, mode: 0o700 }).catch(() => null);
-    await writeStateFile(join(this.#directory, `${domain.uuid}.state`), baseline);
+    await writeStateFile(join(this.#directory, `${domain.uuid}.state`), toDisk(baseline));
     this.#set(baseline);
   }
 
@@ -70,7 +70,7 @@ export class Baselines {
     for (const name of names.filter((each) => each.endsWith(".state"))) {
       try {
         const baseline = readStateFile(join(this.#directory, name), DomainBaselineSchema);
-        if (baseline !== null) this.#set(baseline);
+        if (baseline !== null) this.#set(fromDisk(baseline));
       } catch (error) {
         // Without its baseline, a definition is kept in a file and replaced.
         if (!(error instanceof QuorateError)) throw error;
@@ -79,4 +79,15 @@ export class Baselines {
       await yieldToEventLoop();
     }
   }
+}
+
+/** 1.1.0 starts no domain that has the error defaults. It finds no `definition`, and so writes the domain again. */
+function toDisk(baseline: DomainBaseline): DomainBaseline {
+  if (baseline.isPlain === true) return baseline;
+  return { ...baseline, definition: null, definitionWithDefaults: baseline.definition };
+}
+
+/** A domain that 1.1.0 has written lacks them, and is written again too. */
+function fromDisk({ definitionWithDefaults = null, ...baseline }: DomainBaseline): DomainBaseline {
+  return baseline.isPlain === true ? baseline : { ...baseline, definition: definitionWithDefaults };
 }

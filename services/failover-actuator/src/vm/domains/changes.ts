@@ -13,11 +13,13 @@ import {
   type DiskPresence,
   type DomainReader,
   editToStore,
+  hasAllErrorDefaults,
   isAsWritten,
   persistentDefinition,
   type PersistentDomains,
   type QemuImgWrapper,
   unpreparedPart,
+  withErrorDefaults,
 } from "@quorate/host/resources";
 import { changedMeanwhile } from "../commands/cluster-define.ts";
 import type { Definer } from "../commands/define.ts";
@@ -140,7 +142,7 @@ async function storeEdit(deps: ChangeDeps, step: Step<"store-edit">, xml: string
         ...{ xml: edited, prio: null, wanted: null, node, by: issuer("edit"), basedOn },
         committed(entry, stored) {
           change.serial = definitionSerial(entry);
-          if (unpreparedPart(xml, persistentDefinition(stored)) === null)
+          if (hasAllErrorDefaults(xml) && unpreparedPart(xml, persistentDefinition(stored)) === null)
             change.definition = entry.record.definition;
         },
       });
@@ -184,7 +186,7 @@ async function define(
   const { xml, parsed } = await deps.definitions.get(definition, deps.otherNodes());
   // The VM has just got another UUID, under which it is defined next.
   if (parsed.uuid !== uuid) return OUTDATED;
-  const written = persistentDefinition(deps.storage.host.withBackingImages({ vm, xml }));
+  const written = withErrorDefaults(persistentDefinition(deps.storage.host.withBackingImages({ vm, xml })));
   // libvirt 11.3 crashes if a definition replaces the one whose disks a snapshot is changing.
   if (step.seen !== null && (await reader.liveXml(vm)) !== undefined && (await persistent.hasJob(uuid)))
     throw new QuorateError("MACHINE_BUSY", `libvirt is busy with ${vm}.`, "It is tried again automatically.");

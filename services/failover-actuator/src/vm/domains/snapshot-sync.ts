@@ -17,6 +17,7 @@ import {
   mergeCatalogs,
   type PersistentDomains,
   preparedSnapshot,
+  printedWithoutErrorDefaults,
   resolveDefinition,
 } from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
@@ -51,7 +52,12 @@ export class SnapshotSync {
     await records.prepare();
     const { basis } = records;
     const stored = await this.#stored(domain);
-    const merged = mergeCatalogs(stored, before, local);
+    const { entries, current } = mergeCatalogs(stored, before, local);
+    // A host with 1.1.0 would refuse to revert to a snapshot that has the error defaults.
+    const merged = {
+      entries: entries.map((each) => ({ ...each, xml: printedWithoutErrorDefaults(each.xml) })),
+      current,
+    };
     if (!isSameJson(merged, stored)) await this.#commit(domain, basis, merged);
     await baselines.update(domain, { catalog });
     return local;
@@ -72,8 +78,10 @@ export class SnapshotSync {
     const becomesCurrent = ({ kind, name }: CatalogEntry) =>
       kind === "snapshot" && name === current && local.current !== current;
     for (const stored of entries) {
-      const entry = await this.#prepared(stored, definition);
-      if (known.get(keyOf(entry)) !== entry.xml || becomesCurrent(entry)) outdated.push(entry);
+      const own = known.get(keyOf(stored)) ?? "";
+      const xml = printedWithoutErrorDefaults(own) === stored.xml ? own : stored.xml;
+      const entry = await this.#prepared({ ...stored, xml }, definition);
+      if (own !== entry.xml || becomesCurrent(entry)) outdated.push(entry);
     }
     if (outdated.length + surplus.length === 0)
       return isRunning ? await this.#dropBrokenCheckpoints(domain, local) : undefined;
