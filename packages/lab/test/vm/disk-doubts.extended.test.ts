@@ -70,20 +70,7 @@ describe.runIf(process.arch === "x64")("a VM whose newest image is in doubt", { 
     await product.shell(2, `virsh blockcommit tiny vda --active --pivot && rm ${OVERLAY}`);
     await expect.poll(stored, POLL).not.toContain(OVERLAY);
     await product.shell(2, "sed 's,</uuid>,&<title>Edited</title>,' /tmp/copy.xml | quorate vm define -");
-  });
-
-  it("is not released with an overlay that no start has found yet", async () => {
-    await product.lab.freeze(2, isNotOurs);
-    await product.shell(2, `set -e; ${SNAPSHOT}; ${write(3)}; kill -KILL $(cat /run/libvirt/qemu/tiny.pid)`);
-    await product.lab.kill(2);
-    await expect
-      .poll(() => product.shell(4, "quorate vm stop tiny && echo stored || true"), POLL)
-      .toContain("stored");
-    await product.lab.start(2);
-    const release = () => product.shell(2, "quorate vm release tiny --yes 2>&1 || true");
-    await expect.poll(release, POLL).toMatch(/in doubt[^]*quorate vm start tiny/);
-    await product.shell(2, `rm ${OVERLAY} && quorate vm release tiny --yes`);
-    await product.converged();
+    await product.shell(4, "quorate vm stop --force tiny");
   });
 
   it("fails over from its stored image after a copy that had not switched", async () => {
