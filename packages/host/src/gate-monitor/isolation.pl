@@ -43,7 +43,7 @@ sub list_links {
     my ($master) = / master (\S+)/;
     +{
       index => $index, name => $name, user => $user, is_up => scalar($flags =~ /\bUP\b/),
-      has_stp => $master && $has_stp{$master}, is_bridged_tap => $master && scalar(/ tun type tap /),
+      has_stp => $master && $has_stp{$master}, is_bridged_tap => scalar(/ tun type tap .* (?:bridge|openvswitch)_slave\b/),
     };
   } @lines;
 }
