@@ -104,6 +104,11 @@ describe("the error defaults in libvirt's definition", () => {
     );
   });
 
+  it("are not stored with an edit that sets one of a local disk's policies", async () => {
+    const stored = await storedAfter(STORED, (xml) => xml.replace('"enospace"', '"stop"'));
+    expect(stored?.match(/\w+_policy="\w+"/g)).toEqual(['error_policy="stop"']);
+  });
+
   it("leave a shared disk the same policy if an edit sets it, and let a tool start it", async () => {
     const edit = (xml: string) => xml.replace('error_policy="stop" rerror_policy="stop"', POLICIES);
     const stored = (await storedAfter(marked(NFS), edit)) ?? "";

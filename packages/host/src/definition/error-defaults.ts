@@ -59,11 +59,28 @@ export function withoutAnyErrorDefaults(xml: string, kept: readonly string[] = [
     if (commandLine.getElementsByTagName("*").length === 0) domain.removeChild(commandLine);
   }
   for (const [target, disk] of disksOf(domain)) {
-    const driver = child(disk, "driver");
-    if (!kept.includes(target) && QEMU_POLICIES.every(([name, value]) => attribute(driver, name) === value))
-      for (const [name] of QEMU_POLICIES) driver?.removeAttribute(name);
+    if (!kept.includes(target) && hasQemuPolicies(disk))
+      for (const [name] of QEMU_POLICIES) child(disk, "driver")?.removeAttribute(name);
   }
   return domainText(domain);
+}
+
+/** Removes the policy that is left on a disk of which an edit has changed only the other one. */
+export function withoutLeftPolicies(after: string, before: string, kept: readonly string[]): string {
+  const domain = parseDomain(after, "the definition");
+  const disks = disksOf(domain);
+  for (const [target, earlier] of disksOf(parseDomain(before, "the definition"))) {
+    const disk = disks.get(target);
+    if (disk === undefined || kept.includes(target) || !hasQemuPolicies(earlier)) continue;
+    const driver = child(disk, "driver");
+    for (const [name, value] of QEMU_POLICIES)
+      if (attribute(driver, name) === value) driver?.removeAttribute(name);
+  }
+  return domainText(domain);
+}
+
+function hasQemuPolicies(disk: Element): boolean {
+  return QEMU_POLICIES.every(([name, value]) => attribute(child(disk, "driver"), name) === value);
 }
 
 /** For a snapshot that libvirt has printed. It does not parse, because catalogs are merged by libvirt's spelling of names. */

@@ -1,5 +1,9 @@
 import { QuorateError, type SnapshotCatalog } from "@quorate/contracts";
-import { hasErrorDefaults, withoutAnyErrorDefaults } from "../definition/error-defaults.ts";
+import {
+  hasErrorDefaults,
+  withoutAnyErrorDefaults,
+  withoutLeftPolicies,
+} from "../definition/error-defaults.ts";
 import { parseDomain } from "../definition/parse-domain.ts";
 import { pausesOnIoError } from "../definition/prepare-definition.ts";
 import { disksOf } from "../definition/running-disks.ts";
@@ -50,5 +54,5 @@ function withOwnPolicies(after: string, before: string): string {
   if (!hasErrorDefaults(before)) return after;
   const disks = [...disksOf(parseDomain(restoreDisks(before), SOURCE))];
   const shared = disks.flatMap(([target, disk]) => (pausesOnIoError(disk) ? target : []));
-  return withoutAnyErrorDefaults(after, shared);
+  return withoutLeftPolicies(withoutAnyErrorDefaults(after, shared), before, shared);
 }
