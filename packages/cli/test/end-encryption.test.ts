@@ -3,6 +3,7 @@ import {
   HOLD_CLEAR_REPLICATION_SCRIPT,
   type HostShell,
   SSH_FAILED,
+  WITHDRAW_CLEAR_REPLICATION_SCRIPT,
 } from "@quorate/provision";
 import { expect, it } from "vitest";
 import { endEncryption } from "../src/commands/cluster/downgrade.ts";
@@ -14,7 +15,7 @@ function cluster(asksOfB: number) {
   const shell = (host: string) =>
     ({
       run: async (script: string) => {
-        if (script === ALLOW_ENCRYPTION_SCRIPT) return { code: asked.delete(host) ? 0 : 1 };
+        if (script === WITHDRAW_CLEAR_REPLICATION_SCRIPT) return { code: asked.delete(host) ? 0 : 1 };
         asked.add(host);
         return { code: host === "b" && (left -= 1) > 0 ? 1 : 0 };
       },

@@ -12,6 +12,7 @@ import {
   scriptError,
   type ShellResult,
   SSH_FAILED,
+  WITHDRAW_CLEAR_REPLICATION_SCRIPT,
 } from "@quorate/provision";
 
 export const LEASE_GRACE: VmFeature = "lease-grace";
@@ -66,17 +67,24 @@ export async function endEncryption(
   wait = END_WAIT,
 ): Promise<ClearReplication> {
   const held = new Set<string>();
-  const runOnAll = (script: string) =>
+  /** On any other host, a hold is that of an earlier run. */
+  const begun = new Set<string>();
+  const runOnAll = (scriptFor: (host: string) => string) =>
     Promise.all(
-      members.map(({ host }) => set.shell(host).run(held.has(host) ? HOLD_CLEAR_REPLICATION_SCRIPT : script)),
+      members.map(({ host }) =>
+        set.shell(host).run(held.has(host) ? HOLD_CLEAR_REPLICATION_SCRIPT : scriptFor(host)),
+      ),
     );
   // A host that cannot be reached has another exit code, and stops the upgrade by itself.
   const encrypting = async () => {
-    const results = await runOnAll(CLEAR_REPLICATION_SCRIPT);
+    const results = await runOnAll(() => CLEAR_REPLICATION_SCRIPT);
     return members.filter((_, index) => results[index]?.code === 1).map(({ host }) => host);
   };
   // A failure does not matter, because the request expires.
-  const allow = async () => void (await runOnAll(ALLOW_ENCRYPTION_SCRIPT));
+  const allow = async () =>
+    void (await runOnAll((host) =>
+      begun.has(host) ? ALLOW_ENCRYPTION_SCRIPT : WITHDRAW_CLEAR_REPLICATION_SCRIPT,
+    ));
   const repeat = async () => {
     let left = await encrypting();
     if (left.length === 0) return;
@@ -90,6 +98,7 @@ export async function endEncryption(
     );
   };
   const install = async (host: string, script: string) => {
+    begun.add(host);
     const hold = await set.shell(host).run(HOLD_CLEAR_REPLICATION_SCRIPT);
     if (hold.code !== 0)
       return { ...hold, stderr: hold.stderr || "its replicated disks are encrypted again" };

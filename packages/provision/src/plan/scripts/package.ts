@@ -46,9 +46,14 @@ export const ANNOUNCE_DOWNGRADE_SCRIPT = shellScript([
 
 export const END_DOWNGRADE_SCRIPT = shellScript([`rm -f /run/quorate/${DOWNGRADE_MARKER}`]);
 
+const CLEAR_MARKER = `/run/quorate/${CLEAR_REPLICATION_MARKER}`;
+
+/** Succeeds if the marker is dated after this time, as by an earlier run whose installation may still be going on. */
+const isMarkedUntil = (date: string) => `[ -n "$(find ${CLEAR_MARKER} -newermt '${date}' 2>/dev/null)" ]`;
+
 function clearReplicationScript(date: string): string {
   return shellScript([
-    `[ ! -d /run/quorate ] || touch -d '${date}' /run/quorate/${CLEAR_REPLICATION_MARKER}`,
+    `[ ! -d /run/quorate ] || ${isMarkedUntil(date)} || touch -d '${date}' ${CLEAR_MARKER}`,
     `! ip xfrm policy list 2>/dev/null | grep -q 'reqid ${IPSEC_REQID} '`,
   ]);
 }
@@ -59,7 +64,12 @@ export const CLEAR_REPLICATION_SCRIPT = clearReplicationScript("now");
 /** The same for an hour. An installation outlives the command, and the restart after it waits that long for live migrations. */
 export const HOLD_CLEAR_REPLICATION_SCRIPT = clearReplicationScript("1 hour");
 
-export const ALLOW_ENCRYPTION_SCRIPT = shellScript([`rm -f /run/quorate/${CLEAR_REPLICATION_MARKER}`]);
+export const ALLOW_ENCRYPTION_SCRIPT = shellScript([`rm -f ${CLEAR_MARKER}`]);
+
+/** The same, unless the host is held in clear. */
+export const WITHDRAW_CLEAR_REPLICATION_SCRIPT = shellScript([
+  `${isMarkedUntil("now")} || rm -f ${CLEAR_MARKER}`,
+]);
 
 /**
  * Waits on the host until the rolling restart has finished or failed, for at most a minute. A version that does not
