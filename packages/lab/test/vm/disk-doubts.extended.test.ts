@@ -32,6 +32,8 @@ async function choicesFor(vm: string): Promise<string[]> {
 async function crashUnseenAfter(script: string): Promise<void> {
   await product.lab.freeze(2, isNotOurs);
   await product.shell(2, `set -e; ${script}; kill -KILL $(cat /run/libvirt/qemu/tiny.pid)`);
+  // Until libvirt has noticed the end, Quorate could still read the running domain's disks.
+  await expect.poll(() => product.shell(2, "virsh list --name"), POLL).not.toContain("tiny");
   await product.lab.thaw(2);
 }
 
