@@ -35,10 +35,15 @@ describe.runIf(process.arch === "x64")("the second copy of a running VM", () => 
     vm = new WriterVm(bed, { ...REPLICATED, diskBytes: 16 * 1024 ** 2 }, { hasAppArmor: false });
     const [owner] = bed.hosts;
     await onOwner(`quorate vm define ${await vm.install(owner)} --node ${owner.id}`);
-    await vm.untilWrites(owner, 0);
+    expect((await vm.untilWrites(owner, Date.now())).run).toBe(1);
   });
   afterAll(() => bed?.[Symbol.asyncDispose]());
-  beforeEach(({ onTestFailed }) => onTestFailed(async () => print(await recentLogs(bed))));
+  beforeEach(({ onTestFailed }) =>
+    onTestFailed(async () => {
+      print(await recentLogs(bed));
+      print(await onOwner(`quorate log --level detail --limit 1000 | grep -F ${vm.name}`));
+    }),
+  );
 
   it("is not put on a host without DRBD's tools, and the refusal names the package", async () => {
     await bed.server.run("mv /sbin/drbdadm /root");
@@ -86,6 +91,7 @@ while ip xfrm policy list priority 17400 | grep -q .; do sleep 1; done`);
     expect(await bytesInClear(writes)).toBe(0);
     expect(await connections()).toBe(before);
     expect(await onOwner("quorate status || true")).not.toContain("DISK_ENCRYPTION_FAILED");
+    await expectSameInstanceAndData();
   });
 
   it("is moved by --to, and the old one is deleted", async () => {
@@ -93,6 +99,7 @@ while ip xfrm policy list priority 17400 | grep -q .; do sleep 1; done`);
       await onOwner(`quorate vm replicate ${vm.name} --to ${id} --yes`);
     await untilNoCopyOn(bed.hosts[1]);
     await untilCurrentOn(bed.server);
+    expect((await vm.untilWrites(bed.hosts[0], Date.now())).run).toBe(1);
   });
 
   it("is rebuilt when its host stays away, and that host deletes its own when it returns", async () => {
