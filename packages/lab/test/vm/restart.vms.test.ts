@@ -57,6 +57,8 @@ describe.runIf(process.arch === "x64")("commands that wait for VMs", { timeout: 
     for (const command of ["stop", "restart", "forget"]) {
       const waiting = product.quorate(4, "vm", command, "tiny", "--timeout", "6s");
       expect(await waiting).toMatchObject({ code: 69, stderr: expect.stringContaining("still runs") });
+      // The time at which a guest would be forced off is too long to wait for.
+      expect(await stopping()).toEqual({});
       expect(await product.shell(8, "quorate status || true")).toContain("not stopped yet (tiny)");
       expect(await product.shell(8, "quorate vm start tiny")).toContain("the stop is withdrawn");
       await expect.poll(stopping, POLL).toBeUndefined();
