@@ -189,6 +189,12 @@ describe("an arrival", () => {
     return master;
   }
 
+  it("that is larger than every host is not advised to overcommit", () => {
+    const { left } = plan([{ node: 1, memoryMib: 1000, vcpus: 4 }], [vmOf("a", 1001)], OPEN_POLICY);
+    expect(left.get("a")?.message).toEqual(mentioning("less memory"));
+    expect(left.get("a")?.message).not.toMatch(/memory_percent|other VMs/);
+  });
+
   it("leaves a host what that uses itself, and every view gives the figures and the remedy", () => {
     const master = besideBusyHosts(500);
     const [figures, command] = ["600 MiB needed, 500 MiB free", "quorate config set memory_percent=110"];

@@ -55,9 +55,12 @@ export function memoryFigures(vm: PlanVm, host: Host, percent: number): string {
 
 /** Says how to make room on one of these hosts, which lack only memory. The sentence has no full stop. */
 export function memoryRemedy(vm: PlanVm, hosts: readonly Host[]): string {
+  // The kernel refuses QEMU more memory than the host has, whatever the limit.
+  const largeEnough = hosts.filter(({ node }) => vm.memoryMib <= node.memoryMib);
+  if (largeEnough.length === 0) return "It is larger than those hosts, so give it less memory";
   const text = "To make room, stop or move other VMs, or give this one less memory";
   for (let percent = PERCENT_STEP; percent <= MEMORY_PERCENT_MAXIMUM; percent += PERCENT_STEP) {
-    if (!hosts.some((host) => vm.memoryMib <= freeMib(vm, host, percent))) continue;
+    if (!largeEnough.some((host) => vm.memoryMib <= freeMib(vm, host, percent))) continue;
     const how = percent > 100 ? "overcommit, although hosts may then swap" : "raise the limit";
     return `${text}. Or ${how} (quorate config set memory_percent=${percent})`;
   }

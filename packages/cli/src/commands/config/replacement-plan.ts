@@ -114,6 +114,6 @@ export function refuseConflicts({ conflicts }: Plan, source: string): void {
   throw new QuorateError(
     "UNSAFE",
     `Nothing was changed, because ${source} would undo later changes:\n${conflicts.map((line) => `  ${line}`).join("\n")}`,
-    "Make your change in a current copy (quorate config show > FILE), and apply that. To undo those changes, add --force.",
+    "To undo those changes, add --force. To keep them, edit a current copy (quorate config show > FILE), and apply that.",
   );
 }
