@@ -111,7 +111,8 @@ function openingUnderLease(state: VmHostState, facts: VmFacts, nowUs: number): G
   if (!samePlacement(record?.placement, placement)) return closed;
   if (instance === null) {
     const starts = order.kind === "run" && isToBegin(facts, placement) && nowUs >= held.notBeforeUs;
-    return { vm, network: false, storage: starts };
+    // A stopping host starts nothing, and releases the placement once the gate is closed.
+    return { vm, network: false, storage: starts && state.leaving === null };
   }
   if (!samePlacement(instance.placement, placement)) return closed;
   switch (instance.state) {

@@ -104,6 +104,8 @@ function isNothingLeft(context: VmContext, facts: VmFacts, record: VmRecord): bo
   // A stopping host starts nothing, and releases the placement so that another host can.
   const stillWanted = isRun && context.state.leaving === null;
   if (stillWanted && isToBegin(facts, record.placement)) return false;
+  // The gate opens before a start, so it may be open although no instance has ever used it.
+  if (facts.storage === "in-use") return false;
   if (record.started != null && facts.hasLeftovers && !discardLeftovers(context, facts)) return false;
   // If the instance was found gone at start-up, it may have sent something just before this process or the host
   // restarted.

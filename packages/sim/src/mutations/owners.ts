@@ -8,6 +8,11 @@ const CASES = [seedsOf("record-cases", 22)];
 
 /** The guards on a command's way into a host's record: applied by that host, or sent with an order (ADR 51). */
 export const OWNER_GUARDS = guards({
+  "unstarted-release-awaits-the-gate": {
+    rule: "A placement that was never started is released only when the gate that was opened for it is closed.",
+    edits: edit("packages/core-vm/src/agent/retire.ts", 'if (facts.storage === "in-use") return false;', ""),
+    attempts: [{ generator: "commands-mixed", seeds: 1, from: 9_630_876 }],
+  },
   "command-applied-once": {
     rule: "A host does not write a record that has all commands.",
     edits: edit(DESIRED, "if (!isBehind && !lacksCommands(stored.record, desired)) return null;", ""),
