@@ -35,7 +35,7 @@ describe.runIf(process.arch === "x64")("the second copy of a running VM", () => 
     vm = new WriterVm(bed, { ...REPLICATED, diskBytes: 16 * 1024 ** 2 }, { hasAppArmor: false });
     const [owner] = bed.hosts;
     await onOwner(`quorate vm define ${await vm.install(owner)} --node ${owner.id}`);
-    expect((await vm.untilWrites(owner, Date.now())).run).toBe(1);
+    await vm.untilWrites(owner, 0);
   });
   afterAll(() => bed?.[Symbol.asyncDispose]());
   beforeEach(({ onTestFailed }) =>
@@ -64,6 +64,7 @@ describe.runIf(process.arch === "x64")("the second copy of a running VM", () => 
 
   it("is encrypted from its first block on, also after a flush of the policies, until a downgrade is announced", async () => {
     const [owner, peer] = bed.hosts;
+    expect((await vm.untilWrites(owner, Date.now())).run).toBe(1);
     const bytesInClear = async (work: () => Promise<unknown>) => {
       const packets = await owner.capture(work, REPLICATION_IN_CLEAR);
       return packets.length - PCAP_HEADER_BYTES;
