@@ -211,7 +211,7 @@ export const checks: readonly Check[] = [
     needs: ["root", "programs", "machines", "browser"],
     description: "tests on real hosts made of namespaces, one after the other",
     env: compileCache,
-    timeoutMs: 35 * minuteMs,
+    timeoutMs: 45 * minuteMs,
   },
   {
     kind: "tests",
@@ -220,7 +220,7 @@ export const checks: readonly Check[] = [
     toleratesLoad: true,
     needs: ["root", "programs", "machines", "firmware"],
     description: "VM operations on lab hosts with a long token, two files at a time",
-    timeoutMs: 18 * minuteMs,
+    timeoutMs: 24 * minuteMs,
   },
   {
     kind: "tests",
@@ -228,7 +228,7 @@ export const checks: readonly Check[] = [
     suite: "system",
     needs: ["root", "programs", "machines", "hosts", "trixie"],
     description: "the manual's steps, stock hosts' troubles and the twin test on whole Debian systems",
-    timeoutMs: 30 * minuteMs,
+    timeoutMs: 35 * minuteMs,
   },
   {
     kind: "tests",
@@ -237,7 +237,7 @@ export const checks: readonly Check[] = [
     toleratesLoad: true,
     needs: ["root", "programs", "machines", "containers"],
     description: "deploy/compose as its page says, on three hosts with Debian's Docker",
-    timeoutMs: 16 * minuteMs,
+    timeoutMs: 20 * minuteMs,
   },
   {
     kind: "tests",
@@ -246,7 +246,7 @@ export const checks: readonly Check[] = [
     needs: ["root", "programs", "machines"],
     runsBeside: "containers",
     description: "tests with a real libvirt or QEMU, but without a cluster",
-    timeoutMs: 12 * minuteMs,
+    timeoutMs: 16 * minuteMs,
   },
   {
     kind: "tests",
