@@ -19,8 +19,8 @@ catalogs:
       specifier: ^10.4.0
       version: 10.4.0
     zod:
-      specifier: ^4.7.3
-      version: 4.7.3
+      specifier: ^4.7.4
+      version: 4.7.4
 
 overrides:
   node-linux-*:optional: '-'
@@ -51,8 +51,8 @@ importers:
         specifier: 1.6.0
         version: 1.6.0
       turbo:
-        specifier: 2.11.19
-        version: 2.11.19
+        specifier: 2.11.20
+        version: 2.11.20
       typescript:
         specifier: 7.1.2
         version: 7.1.2
@@ -115,7 +115,7 @@ importers:
         version: 15.1.0
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*
@@ -128,7 +128,7 @@ importers:
         version: 1.7.0
       '@preact/signals':
         specifier: ^2.12.0
-        version: 2.12.0(preact@11.3.0)
+        version: 2.12.0(preact@11.3.1)
       '@quorate/contracts':
         specifier: workspace:*
         version: link:../contracts
@@ -139,8 +139,8 @@ importers:
         specifier: workspace:*
         version: link:../queries
       preact:
-        specifier: ^11.3.0
-        version: 11.3.0
+        specifier: ^11.3.1
+        version: 11.3.1
     devDependencies:
       playwright-core:
         specifier: 1.66.1
@@ -165,13 +165,13 @@ importers:
         version: 5.12.10
       fastify-type-provider-zod:
         specifier: 7.0.0
-        version: 7.0.0(@fastify/swagger@9.10.0)(fastify@5.12.10)(openapi-types@12.1.3)(zod@4.7.3)
+        version: 7.0.0(@fastify/swagger@9.10.0)(fastify@5.12.10)(openapi-types@12.1.3)(zod@4.7.4)
       ws:
         specifier: ^8.23.4
         version: 8.23.4
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
     devDependencies:
       '@fastify/swagger':
         specifier: 9.10.0
@@ -193,7 +193,7 @@ importers:
     dependencies:
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
     devDependencies:
       '@asyncapi/specs':
         specifier: 6.11.1
@@ -304,7 +304,7 @@ importers:
         version: 0.9.12
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*
@@ -317,7 +317,7 @@ importers:
         version: link:../contracts
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
 
   packages/lab:
     dependencies:
@@ -338,7 +338,7 @@ importers:
         version: 15.1.0
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*
@@ -375,7 +375,7 @@ importers:
         version: link:../runtime
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*
@@ -403,7 +403,7 @@ importers:
         version: link:../runtime
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*
@@ -425,7 +425,7 @@ importers:
         version: link:../runtime
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*
@@ -447,7 +447,7 @@ importers:
         version: link:../runtime
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*
@@ -469,7 +469,7 @@ importers:
         version: 10.4.0
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*
@@ -509,7 +509,7 @@ importers:
         version: link:../host
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*
@@ -558,7 +558,7 @@ importers:
         version: link:../../packages/runtime
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*
@@ -645,7 +645,7 @@ importers:
         version: link:../../packages/runtime
       zod:
         specifier: 'catalog:'
-        version: 4.7.3
+        version: 4.7.4
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*
@@ -1314,33 +1314,33 @@ packages:
   '@standard-schema/spec@1.1.0':
     resolution: {integrity: sha512-l2aFy5jALhniG5HgqrD6jXLi/rUWrKvqN/qJx6yoJsgKhblVd+iqqU4RCXavm/jPityDo5TCvKMnpjKnOriy0w==}
 
-  '@turbo/darwin-64@2.11.19':
-    resolution: {integrity: sha512-QYVM/6P6/5xJDK7Tv+MNmfMM9anPaDa2bEQVEZZWRm5w5sOYnmx1jkLnAKZIDPVr7bZrC2Vih6PFBqHwPkTAEA==}
+  '@turbo/darwin-64@2.11.20':
+    resolution: {integrity: sha512-0Qutvme+11cxveYP7hIHxsxaEFaRL0QxcSypomWCXQne5dEXyn77X+K0pkoYRuIIsimW8ihX/WSYsox9ZSHWXw==}
     cpu: [x64]
     os: [darwin]
 
-  '@turbo/darwin-arm64@2.11.19':
-    resolution: {integrity: sha512-Dy/ow8uR9wGg6GHBbGeY5Fh2wToooV8FKrfj+a+ImvbN7EL98b8j+uZuy7WYwr6K2qur5sSNr/l1/fUbQwr7Ig==}
+  '@turbo/darwin-arm64@2.11.20':
+    resolution: {integrity: sha512-83FdLP0KwcfIUEB5SHFc+uqRrecaAy+8vRXtxZ6p3PaHyppAXX4qZP9POgmfVYr/askZxzAFVTWD+OpQbJRBOw==}
     cpu: [arm64]
     os: [darwin]
 
-  '@turbo/linux-64@2.11.19':
-    resolution: {integrity: sha512-I2ktJPVtooX95FYGpsnRXsaNhG6vEh9M1qneLQDGEZDolWj+MxHHfr4H2QQaNlJI46TRtj1gRoaaYiPViZYKAA==}
+  '@turbo/linux-64@2.11.20':
+    resolution: {integrity: sha512-QBCfuOx2+HKh0Hp2tlmhqAbmYjrPzHEswauqRHWQ1jYjyjO03JIUZYL6KbIs/ukZ5lE5r86WwCnXw3DiPdfloQ==}
     cpu: [x64]
     os: [android, linux]
 
-  '@turbo/linux-arm64@2.11.19':
-    resolution: {integrity: sha512-zl/IjUj6Af0DuAULuQCsOBEpcMOXlgg9KCz9bo/VhvZ8eIpraivsfdWiSwQx42j+pxRjqCmBw0AgSIPOobc9hA==}
+  '@turbo/linux-arm64@2.11.20':
+    resolution: {integrity: sha512-JxspFp3IMg/+bZgPg8jpCHJPQQjWxasn2/QYFxSpDFMm4AAdwTLLoMlKyeSyD+bKJXuA6USkD+FSISUjTq0Tvg==}
     cpu: [arm64]
     os: [android, linux]
 
-  '@turbo/windows-64@2.11.19':
-    resolution: {integrity: sha512-AgWwpsa7hk9aKIzmUIAyh8wyYb/xXwO7TARXtZJDSrUgjKgpNi02kA4gWOVq4KDV/LQYDEdbZCdzcoAoiMAYbA==}
+  '@turbo/windows-64@2.11.20':
+    resolution: {integrity: sha512-DjUeYnxEfnC/ksObI26RUoEcM4jrWiZPejz9iyzqGG4hCeq/+Y0GTVeaJ37WMSZcHpPZshouVjmAyMNKBqyQbw==}
     cpu: [x64]
     os: [win32]
 
-  '@turbo/windows-arm64@2.11.19':
-    resolution: {integrity: sha512-qsUaYmAkRRk1aIKstiajKw5HJy6V8idqkPDc9/oaXbKguNQoqYjUDh5eT3f16o3r7oWUBUeKQp3xZ8nnJcbowA==}
+  '@turbo/windows-arm64@2.11.20':
+    resolution: {integrity: sha512-5PmIbfsy6pL6nNN/FhEE7VCPjEyiacjUmm6WSgh2EuMEwrrrsa3AFOH2UrxApW7cg3KdK3Met8i6h26L0bBMWg==}
     cpu: [arm64]
     os: [win32]
 
@@ -1842,8 +1842,8 @@ packages:
     resolution: {integrity: sha512-xtTdWMq3idgw8JrA8BxOhKgOaF+KNN+1AU8lllOL9IitCaFOmlvTNB1UEqiFQVIUU9jZy6M5A75YDrA3HpOIyg==}
     engines: {node: ^10 || ^12 || >=14}
 
-  preact@11.3.0:
-    resolution: {integrity: sha512-wVrk8JgYg6prRFvdGssPI+ZDFNKc5sAlihtovQ/9ZiLYgqctQMGCzlXuPUeYuAO7WwjTPLhvsrD+xMrHZqdKfg==}
+  preact@11.3.1:
+    resolution: {integrity: sha512-LYBONQanuHO4xFk76Si0SwcLI4myGBcRo9pO/DVT3j9OBUQw/JfYgR5rLoAIQYF+oREtJtKHFMiGCPQid9mZFg==}
     peerDependencies:
       preact-render-to-string: '>=6.7.0'
     peerDependenciesMeta:
@@ -1949,8 +1949,8 @@ packages:
   tslib@2.9.1:
     resolution: {integrity: sha512-a4Ux9VKuIMHsOS7ENbEq6hK2ZGYIT27Rtl0E4eD9KqwxhKiQeMZE/9xb3IdYwWaSOyIBQLExhQgXDTYoiCxnWA==}
 
-  turbo@2.11.19:
-    resolution: {integrity: sha512-w59OBlcIVOVvHoUjI+O3HDg52oddBpObm/giA+h7xejue61rjsUz5Q0I45lB5QZYmV5Ck2ND9yCl13RN5fGM7A==}
+  turbo@2.11.20:
+    resolution: {integrity: sha512-e+RbpOAtFXA2Nan0p3bDLA5StWSV9QJl2V4Ehsm7PUbwK44iWOPnKFP5zxaQLMifokMNGo5cj+mgY6NqKgaH2w==}
     hasBin: true
 
   tweetnacl@1.0.3:
@@ -2078,8 +2078,8 @@ packages:
     engines: {node: '>= 14.6'}
     hasBin: true
 
-  zod@4.7.3:
-    resolution: {integrity: sha512-N4x3/CJyZ+SUb0j05mCS8dRe/mL6/w+GfKgDUOInZ1SodEziD5XvzyuvjafW3T1zQsOFm0BFiXnY+DzH99U79g==}
+  zod@4.7.4:
+    resolution: {integrity: sha512-Zg2ELt04O4gl2YtJPEsC5je428+/edPpaegUxHdqZ39kj+NrVK3wQVhm10bcAXkr5fRwSLjLrExl6IiUnJnJyA==}
 
 snapshots:
 
@@ -2417,10 +2417,10 @@ snapshots:
 
   '@preact/signals-core@1.15.0': {}
 
-  '@preact/signals@2.12.0(preact@11.3.0)':
+  '@preact/signals@2.12.0(preact@11.3.1)':
     dependencies:
       '@preact/signals-core': 1.15.0
-      preact: 11.3.0
+      preact: 11.3.1
 
   '@rolldown/binding-android-arm-eabi@1.6.0':
     optional: true
@@ -2483,22 +2483,22 @@ snapshots:
 
   '@standard-schema/spec@1.1.0': {}
 
-  '@turbo/darwin-64@2.11.19':
+  '@turbo/darwin-64@2.11.20':
     optional: true
 
-  '@turbo/darwin-arm64@2.11.19':
+  '@turbo/darwin-arm64@2.11.20':
     optional: true
 
-  '@turbo/linux-64@2.11.19':
+  '@turbo/linux-64@2.11.20':
     optional: true
 
-  '@turbo/linux-arm64@2.11.19':
+  '@turbo/linux-arm64@2.11.20':
     optional: true
 
-  '@turbo/windows-64@2.11.19':
+  '@turbo/windows-64@2.11.20':
     optional: true
 
-  '@turbo/windows-arm64@2.11.19':
+  '@turbo/windows-arm64@2.11.20':
     optional: true
 
   '@tybys/wasm-util@0.10.5':
@@ -2678,13 +2678,13 @@ snapshots:
 
   fastify-plugin@6.0.1: {}
 
-  fastify-type-provider-zod@7.0.0(@fastify/swagger@9.10.0)(fastify@5.12.10)(openapi-types@12.1.3)(zod@4.7.3):
+  fastify-type-provider-zod@7.0.0(@fastify/swagger@9.10.0)(fastify@5.12.10)(openapi-types@12.1.3)(zod@4.7.4):
     dependencies:
       '@fastify/error': 4.3.0
       '@fastify/swagger': 9.10.0
       fastify: 5.12.10
       openapi-types: 12.1.3
-      zod: 4.7.3
+      zod: 4.7.4
 
   fastify@5.12.10:
     dependencies:
@@ -2728,7 +2728,7 @@ snapshots:
       package-manager-detector: 1.11.0
       parse-standard-args: 0.7.0
       tinyexec: 1.6.0
-      zod: 4.7.3
+      zod: 4.7.4
 
   fsevents@2.3.3:
     optional: true
@@ -2962,7 +2962,7 @@ snapshots:
       picocolors: 1.1.1
       source-map-js: 1.3.0
 
-  preact@11.3.0: {}
+  preact@11.3.1: {}
 
   process-warning@5.1.1: {}
 
@@ -3048,14 +3048,14 @@ snapshots:
   tslib@2.9.1:
     optional: true
 
-  turbo@2.11.19:
+  turbo@2.11.20:
     optionalDependencies:
-      '@turbo/darwin-64': 2.11.19
-      '@turbo/darwin-arm64': 2.11.19
-      '@turbo/linux-64': 2.11.19
-      '@turbo/linux-arm64': 2.11.19
-      '@turbo/windows-64': 2.11.19
-      '@turbo/windows-arm64': 2.11.19
+      '@turbo/darwin-64': 2.11.20
+      '@turbo/darwin-arm64': 2.11.20
+      '@turbo/linux-64': 2.11.20
+      '@turbo/linux-arm64': 2.11.20
+      '@turbo/windows-64': 2.11.20
+      '@turbo/windows-arm64': 2.11.20
 
   tweetnacl@1.0.3: {}
 
@@ -3130,4 +3130,4 @@ snapshots:
 
   yaml@2.9.1: {}
 
-  zod@4.7.3: {}
+  zod@4.7.4: {}
