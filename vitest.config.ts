@@ -51,6 +51,7 @@ const suffixed: Record<string, TestUserConfig> = {
     testTimeout: 900_000,
     hookTimeout: 900_000,
   },
+  mutations: serial(3_600_000),
   integration: parallel,
   privileged: parallel,
   smoke: serial(120_000),

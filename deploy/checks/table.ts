@@ -293,6 +293,14 @@ export const checks: readonly Check[] = [
   },
   {
     kind: "tests",
+    name: "mutations",
+    suite: "on request",
+    description: "each safety rule is removed in turn, and a simulation must then break an invariant",
+    env: compileCache,
+    timeoutMs: 240 * minuteMs,
+  },
+  {
+    kind: "tests",
     name: "ceph",
     suite: "on request",
     needs: ["root", "programs", "machines", "ceph"],

@@ -27,6 +27,7 @@ test("CI runs what `npm test` and `npm run test:system` run, and that is every c
     { name: "distributions" },
     { name: "selinux" },
     { name: "series" },
+    { name: "mutations" },
     { name: "ceph" },
     { name: "storage" },
   ]);
