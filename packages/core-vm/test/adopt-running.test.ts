@@ -25,7 +25,7 @@ describe("a VM that becomes managed while it is running", () => {
   it("keeps running, whether or not a master has heard of it yet", () => {
     const bench = taken();
     bench.run(2_000_000);
-    expect(kinds(bench)).not.toContain("pause-copy");
+    expect(kinds(bench)).not.toContain("pause-instance");
     expect(bench.reports.at(-1)).toMatchObject({
       copies: [{ vm: "a", state: "running", placement: FIRST, wasOut: false }],
       records: [{ vm: "a", placement: FIRST, started: RUNNING }],
@@ -34,7 +34,7 @@ describe("a VM that becomes managed while it is running", () => {
     bench.assign([{ kind: "run", vm: "a", placement: FIRST, record, waitUs: 0 }]);
     bench.run(1_000_000);
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ state: "running", confirmed: true }]);
-    for (const kind of ["pause-copy", "start-copy", "resume-copy", "destroy-copy"])
+    for (const kind of ["pause-instance", "start-instance", "resume-instance", "destroy-instance"])
       expect(kinds(bench)).not.toContain(kind);
   });
 
@@ -44,7 +44,7 @@ describe("a VM that becomes managed while it is running", () => {
     bench.assign([{ kind: "run", vm: "a", placement: FIRST, record, waitUs: 0 }]);
     bench.run(500_000);
     bench.run(2_500_000, "none");
-    expect(kinds(bench)).toContain("pause-copy");
+    expect(kinds(bench)).toContain("pause-instance");
   });
 });
 

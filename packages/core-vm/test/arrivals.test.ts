@@ -26,12 +26,12 @@ it("destroys the incomplete target of its previous incarnation", () => {
 it("keeps a complete one paused, and reports it for the master to decide", () => {
   const bench = restartedDuringArrival({ vm: "a", state: "incoming-complete" });
   expect(bench.reports.at(-1)?.copies).toMatchObject([{ state: "incoming-complete", placement: OURS }]);
-  expect(bench.kinds()).not.toContain("resume-copy");
+  expect(bench.kinds()).not.toContain("resume-instance");
   bench.assign([{ kind: "destroy", vm: "a", owner: null, forget: false }]);
   bench.run(2_000_000);
   expect([bench.copies, bench.reports.at(-1)?.copies]).toEqual([[], []]);
 });
 
 it("leaves a domain of that name alone if it has been started since", () => {
-  expect(restartedDuringArrival({ vm: "a", state: "running" }).kinds()).not.toContain("destroy-copy");
+  expect(restartedDuringArrival({ vm: "a", state: "running" }).kinds()).not.toContain("destroy-instance");
 });

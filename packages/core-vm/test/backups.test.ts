@@ -18,8 +18,8 @@ const MIGRATE = {
 const STOP = { kind: "stop", vm: "a", placement: OURS } as const;
 
 describe.each<[string, VmOrder & { kind: "migrate" | "stop" }]>([
-  ["migrate-copy", MIGRATE],
-  ["shutdown-copy", STOP],
+  ["migrate-instance", MIGRATE],
+  ["shutdown-instance", STOP],
 ])("the step %s of a VM that is being backed up", (step, order) => {
   it("waits for the backup's end, which is reported and is no failure", () => {
     const bench = running();

@@ -22,7 +22,7 @@ function readmit(bench: HostBench): void {
 
 it("a host whose pause of a VM waits for the closed gate is readmitted, and the VM then resumes", () => {
   const bench = running();
-  bench.held.add("pause-copy");
+  bench.held.add("pause-instance");
   removed(bench);
   expect(bench.clean).toBeNull();
   bench.run(1_000_000, "out");
@@ -33,18 +33,18 @@ it("a host whose pause of a VM waits for the closed gate is readmitted, and the 
   bench.held.clear();
   bench.run(300_000);
   expect(bench.copies).toEqual([{ vm: "a", state: "running" }]);
-  expect(bench.kinds()).toContain("resume-copy");
-  expect(bench.kinds()).not.toContain("destroy-copy");
+  expect(bench.kinds()).toContain("resume-instance");
+  expect(bench.kinds()).not.toContain("destroy-instance");
 });
 
 it("the same holds after the pause has timed out, and no problem is left", () => {
   const bench = running();
-  bench.failing.add("pause-copy");
+  bench.failing.add("pause-instance");
   removed(bench);
   bench.run(100_000, "out");
   expect(bench.clean).toBe(1);
   readmit(bench);
-  expect(bench.kinds()).toContain("resume-copy");
+  expect(bench.kinds()).toContain("resume-instance");
   bench.run(35_000_000);
   expect(bench.state.failedSteps).toEqual({});
 });
@@ -56,7 +56,7 @@ it.each([
 ] as const)("idle connections outlast a lost lease only after a pause: it %s", (_how, fault, keepsIdle) => {
   const bench = running();
   bench.done = [];
-  if (fault !== undefined) bench[fault].add("pause-copy");
+  if (fault !== undefined) bench[fault].add("pause-instance");
   removed(bench);
   bench.run(1_000_000, "out");
   readmit(bench);
@@ -66,7 +66,7 @@ it.each([
 
 it("such a host is not readmitted while it has a VM that was given to another", () => {
   const bench = running();
-  bench.held.add("pause-copy");
+  bench.held.add("pause-instance");
   removed(bench);
   bench.assign([DESTROY], { view: VIEW });
   bench.run(3_000_000, "out");
@@ -74,7 +74,7 @@ it("such a host is not readmitted while it has a VM that was given to another", 
 });
 
 /** Returns a host on which the order's step does not end. */
-function hanging(step: "start-copy" | "receive-copy", order: VmOrder): HostBench {
+function hanging(step: "start-instance" | "receive-instance", order: VmOrder): HostBench {
   const bench = new HostBench();
   bench.run(1_200_000);
   bench.held.add(step);
@@ -85,7 +85,7 @@ function hanging(step: "start-copy" | "receive-copy", order: VmOrder): HostBench
 }
 
 it("a host is readmitted although a start has not ended", () => {
-  const bench = hanging("start-copy", run());
+  const bench = hanging("start-instance", run());
   removed(bench, run());
   expect(bench.clean).toBeNull();
   bench.run(1_000_000, "out");
@@ -93,19 +93,19 @@ it("a host is readmitted although a start has not ended", () => {
 });
 
 it("it waits for the end of the start if the VM was given to another host", () => {
-  const bench = hanging("start-copy", run());
+  const bench = hanging("start-instance", run());
   removed(bench, DESTROY);
   bench.run(3_000_000, "out");
   expect(bench.clean).toBeNull();
-  expect(bench.kinds()).not.toContain("destroy-copy");
+  expect(bench.kinds()).not.toContain("destroy-instance");
 });
 
 it("a host is readmitted although a resume waits for the closed gate", () => {
   const bench = running();
   removed(bench);
-  bench.held.add("resume-copy");
+  bench.held.add("resume-instance");
   readmit(bench);
-  expect(bench.steps.map((each) => each.step.kind)).toEqual(["resume-copy"]);
+  expect(bench.steps.map((each) => each.step.kind)).toEqual(["resume-instance"]);
   bench.run(1_200_000, "none");
   bench.run(200_000, "out");
   bench.assign([run()], { view: { term: 2, number: 2 } });
@@ -116,12 +116,12 @@ it("a host is readmitted although a resume waits for the closed gate", () => {
 
 it("the target of a live migration aborts a mount that waits for the closed gate, and is readmitted", () => {
   const incoming = { kind: "incoming", vm: "a", placement: OURS, from: 2, record: recordAt(OURS) } as const;
-  const bench = hanging("receive-copy", incoming);
+  const bench = hanging("receive-instance", incoming);
   removed(bench, DESTROY);
   bench.run(1_000_000, "out");
-  expect(bench.kinds()).toContain("destroy-copy");
+  expect(bench.kinds()).toContain("destroy-instance");
   expect(bench.clean).toBeNull();
-  bench.failing.add("receive-copy");
+  bench.failing.add("receive-instance");
   bench.held.clear();
   bench.run(500_000, "out");
   expect(bench.clean).toBe(1);
@@ -129,12 +129,12 @@ it("the target of a live migration aborts a mount that waits for the closed gate
 
 it("the kill is repeated once per token, because the step may begin to mount after the first one", () => {
   const incoming = { kind: "incoming", vm: "a", placement: OURS, from: 2, record: recordAt(OURS) } as const;
-  const bench = hanging("receive-copy", incoming);
+  const bench = hanging("receive-instance", incoming);
   removed(bench, DESTROY);
   bench.run(1_000_000, "out");
   bench.done = [];
   bench.run(3_000_000, "out");
-  expect(bench.kinds().filter((kind) => kind === "destroy-copy").length).toBeOneOf([2, 3]);
+  expect(bench.kinds().filter((kind) => kind === "destroy-instance").length).toBeOneOf([2, 3]);
 });
 
 it("a migration does not begin while the cancellation of the last one is in flight", () => {
@@ -142,13 +142,13 @@ it("a migration does not begin while the cancellation of the last one is in flig
     return { kind: "migrate", vm: "a", placement: OURS, to: 2, target: { term: 1, number } };
   };
   const bench = running();
-  bench.held.add("migrate-copy").add("cancel-migration");
+  bench.held.add("migrate-instance").add("cancel-migration");
   bench.assign([migrate(11)]);
   bench.assign([run()]);
-  bench.failing.add("migrate-copy");
-  bench.held.delete("migrate-copy");
+  bench.failing.add("migrate-instance");
+  bench.held.delete("migrate-instance");
   bench.run(100_000);
-  const migrations = () => bench.kinds().filter((kind) => kind === "migrate-copy").length;
+  const migrations = () => bench.kinds().filter((kind) => kind === "migrate-instance").length;
   bench.assign([migrate(12)]);
   bench.run(500_000);
   expect(migrations()).toBe(1);
@@ -168,12 +168,12 @@ it("a host is readmitted although a live migration of its previous incarnation c
 
 it("a hold that ends while it mounts its storage keeps its gate until the mount is done", () => {
   const record = { ...recordAt(OURS), wanted: "stopped", hold: { id: "h", node: 1 } } as const;
-  const bench = hanging("start-copy", { kind: "run", vm: "a", placement: OURS, record, waitUs: 0 });
+  const bench = hanging("start-instance", { kind: "run", vm: "a", placement: OURS, record, waitUs: 0 });
   bench.done = [];
   bench.assign([STOP]);
   expect(bench.kinds()).not.toContain("shut-gates");
   bench.held.clear();
   bench.run(200_000);
   bench.assign([STOP]);
-  expect(bench.kinds()).toContain("destroy-copy");
+  expect(bench.kinds()).toContain("destroy-instance");
 });

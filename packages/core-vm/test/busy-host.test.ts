@@ -7,7 +7,7 @@ function diskError(bench: HostBench): void {
   bench.input({ kind: "changed" });
 }
 
-const resumes = (bench: HostBench) => bench.kinds().filter((kind) => kind === "resume-copy").length;
+const resumes = (bench: HostBench) => bench.kinds().filter((kind) => kind === "resume-instance").length;
 
 /** Completes a held step with an outcome that has become outdated. */
 function answerLate(bench: HostBench, outcome: Parameters<HostBench["input"]>[0] & { kind: "done" }): void {
@@ -58,7 +58,7 @@ describe("a guest that is paused for a disk error on a busy host", () => {
 
   it("is resumed even if the pause happened before its last resume completed", () => {
     const bench = running();
-    bench.held.add("resume-copy");
+    bench.held.add("resume-instance");
     diskError(bench);
     bench.run(50_000);
     const id = bench.steps[0]?.id ?? 0;

@@ -99,7 +99,7 @@ describe("the end of a VM", () => {
     bench.run(100_000);
     bench.assign([run()]);
     bench.run(3_000_000);
-    expect(bench.kinds()).toContain("destroy-copy");
+    expect(bench.kinds()).toContain("destroy-instance");
     const ends = bench.recorded.filter(({ code }) => code === "VM_ENDED");
     expect(ends).toMatchObject([{ message: mentioning("snapshot-revert") }]);
     expect(bench.reports.at(-1)?.failures).toMatchObject([{ vm: "a", placement: OURS, code: "VM_ENDED" }]);
@@ -107,10 +107,10 @@ describe("the end of a VM", () => {
 
   it("ends the problem of its failed migration, which says that it keeps running", () => {
     const bench = running();
-    bench.failing.add("migrate-copy");
+    bench.failing.add("migrate-instance");
     bench.assign([{ kind: "migrate", vm: "a", placement: OURS, to: 2, target: { term: 1, number: 11 } }]);
     bench.run(100_000);
-    expect(Object.keys(bench.state.failedSteps)).toEqual([expect.stringContaining("migrate-copy")]);
+    expect(Object.keys(bench.state.failedSteps)).toEqual([expect.stringContaining("migrate-instance")]);
     bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
     bench.run(3_000_000);
     expect(bench.state.failedSteps).toEqual({});

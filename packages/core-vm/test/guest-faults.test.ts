@@ -16,7 +16,7 @@ describe.each(["panic", "watchdog"] as const)("a guest that was paused by its %s
     fails(bench, pausedBy);
     bench.run(6_000_000);
     expect(bench.reasons).toEqual(["VM_GUEST_FAILED"]);
-    expect(bench.kinds()).not.toContain("resume-copy");
+    expect(bench.kinds()).not.toContain("resume-instance");
     expect(bench.reports.at(-1)?.copies).toMatchObject(reported);
   });
 
@@ -26,7 +26,7 @@ describe.each(["panic", "watchdog"] as const)("a guest that was paused by its %s
     bench.run(1_200_000);
     bench.assign([run()]);
     bench.run(500_000);
-    expect(bench.kinds()).not.toContain("resume-copy");
+    expect(bench.kinds()).not.toContain("resume-instance");
     expect(bench.reports.at(-1)?.copies).toMatchObject(reported);
   });
 
@@ -48,7 +48,7 @@ describe.each(["panic", "watchdog"] as const)("a guest that was paused by its %s
       bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
       bench.run(200_000);
     }
-    expect(bench.kinds().filter((kind) => kind.endsWith("-copy"))).toEqual(["destroy-copy"]);
+    expect(bench.kinds().filter((kind) => kind.endsWith("-instance"))).toEqual(["destroy-instance"]);
     expect(bench.reports.at(-1)?.records).toMatchObject([{ released: { to: null } }]);
   });
 });

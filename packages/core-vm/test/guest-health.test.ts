@@ -163,7 +163,7 @@ describe("a guest with a probe", () => {
   it("does not fail while its host has no lease, even if it cannot be paused", () => {
     const bench = ready();
     bench.probes = { a: DOWN };
-    bench.failing.add("pause-copy");
+    bench.failing.add("pause-instance");
     bench.run(20 * SECOND_US, "none");
     expect(timesOf(bench, "VM_PROBE_FAILED")).toBe(0);
   });
@@ -202,7 +202,7 @@ describe("a guest with a probe", () => {
     const bench = ready();
     bench.run(1_200_000, "none");
     bench.reports = [];
-    bench.held.add("resume-copy");
+    bench.held.add("resume-instance");
     bench.run(200_000);
     bench.assign([run()]);
     bench.run(300_000);
@@ -279,7 +279,7 @@ describe("a guest without a probe", () => {
 
   it("does not stay off if the master had ordered the shutdown", () => {
     const bench = configure(running(), { rules: [{ vm: "a", onShutdown: "stay-off" }] });
-    bench.failing.add("shutdown-copy");
+    bench.failing.add("shutdown-instance");
     bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
     Object.assign(bench, { copies: [], ends: { a: "shut-down" } });
     bench.input({ kind: "changed" });
@@ -300,7 +300,7 @@ describe("starts_per_node", () => {
   );
   const rules = ["a", "b", "c"].map((vm) => ({ ...PROBED, vm }));
   const started = (bench: HostBench) =>
-    bench.done.flatMap((step) => (step.kind === "start-copy" ? step.vm : []));
+    bench.done.flatMap((step) => (step.kind === "start-instance" ? step.vm : []));
 
   it("starts the next VM, by priority, when one is ready or has used up its probe_grace", () => {
     const bench = starting({ startsPerNode: 1, rules }, orders);

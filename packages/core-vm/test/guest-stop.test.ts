@@ -45,7 +45,7 @@ function powerOff(bench: HostBench): void {
   bench.run(1_500_000);
 }
 
-const requests = (bench: HostBench) => bench.kinds().filter((kind) => kind === "shutdown-copy").length;
+const requests = (bench: HostBench) => bench.kinds().filter((kind) => kind === "shutdown-instance").length;
 const stopping = (bench: HostBench) => bench.reports.at(-1)?.copies[0]?.stopping;
 
 describe("a guest that does not shut down", () => {
@@ -53,7 +53,7 @@ describe("a guest that does not shut down", () => {
     const bench = host();
     expect([forcedAfter(bench, STOP, 58), requests(bench), stopping(bench)]).toEqual([null, 12, {}]);
     expect([forcedAfter(bench, STOP, 400), stopping(bench)]).toEqual([null, { isOverdue: true }]);
-    expect(bench.kinds()).not.toContain("destroy-copy");
+    expect(bench.kinds()).not.toContain("destroy-instance");
     powerOff(bench);
     expect(bench.reports.at(-1)).toMatchObject({ failures: [], records: [{ released: { to: null } }] });
     expect(bench.reports.at(-1)?.forcedOff).toBeUndefined();
@@ -89,7 +89,7 @@ describe("a guest that does not shut down", () => {
 
   it("is not forced off while libvirt refuses to ask it", () => {
     const bench = host({ shutdownGraceUs: 30_000_000 });
-    bench.failing.add("shutdown-copy");
+    bench.failing.add("shutdown-instance");
     expect([forcedAfter(bench, STOP, 310), stopping(bench)]).toEqual([null, { isOverdue: true }]);
     bench.failing.clear();
     expect(forcedAfter(bench, STOP, 100)).toBeGreaterThanOrEqual(30);
@@ -97,7 +97,7 @@ describe("a guest that does not shut down", () => {
 
   it("is forced off on request, even while its agent does not answer", () => {
     const bench = host();
-    bench.held.add("shutdown-copy");
+    bench.held.add("shutdown-instance");
     forcedAfter(bench, STOP, 2);
     expect(forcedAfter(bench, STOP, 2, () => bench.input(FORCE))).toBe(0);
     bench.run(1_500_000);
@@ -179,7 +179,7 @@ describe("a host that stops", () => {
   it("gives up a migration only in time for the guest's 300 s", () => {
     const bench = host();
     const leave = leaving(bench, 1600);
-    bench.held.add("migrate-copy").add("cancel-migration");
+    bench.held.add("migrate-instance").add("cancel-migration");
     let sentMib = 0;
     const goesOn = () => {
       leave();
@@ -198,10 +198,10 @@ describe("a host that stops", () => {
     };
     forcedAfter(bench, MIGRATE, 1280, goesOn);
     const inFlight = () => bench.steps.map(({ step }) => step.kind);
-    expect(inFlight()).toEqual(["migrate-copy"]);
+    expect(inFlight()).toEqual(["migrate-instance"]);
     forcedAfter(bench, MIGRATE, 9, goesOn);
     expect(inFlight()).toContain("cancel-migration");
-    bench.failing.add("migrate-copy");
+    bench.failing.add("migrate-instance");
     bench.held.clear();
     expect(forcedAfter(bench, MIGRATE, 320, leave)).toBe(300);
   });

@@ -23,10 +23,10 @@ describe("a host that is being stopped", () => {
     const bench = running();
     const left = leftOf(bench, 30_000_000);
     ask(bench, 20_000_000, left, true);
-    expect(bench.kinds()).not.toContain("shutdown-copy");
+    expect(bench.kinds()).not.toContain("shutdown-instance");
     expect(bench.reports.at(-1)?.leaving).toBe(true);
     ask(bench, 7_000_000, left, true);
-    expect(bench.kinds()).toContain("shutdown-copy");
+    expect(bench.kinds()).toContain("shutdown-instance");
     expect(bench.recorded.find(({ code }) => code === "VM_SHUTTING_DOWN")?.facts).toEqual({
       vm: "a",
       seconds: 1,
@@ -36,9 +36,9 @@ describe("a host that is being stopped", () => {
   it("shuts its VMs down itself under an older master that ignores the stop", () => {
     const bench = running();
     ask(bench, 4_000_000, leftOf(bench, 600_000_000), false);
-    expect(bench.kinds()).not.toContain("shutdown-copy");
+    expect(bench.kinds()).not.toContain("shutdown-instance");
     ask(bench, 2_000_000, leftOf(bench, 600_000_000), false);
-    expect(bench.kinds()).toContain("shutdown-copy");
+    expect(bench.kinds()).toContain("shutdown-instance");
   });
 
   it("carries on as before when the stop request is no longer repeated", () => {
@@ -49,7 +49,7 @@ describe("a host that is being stopped", () => {
       bench.run(1_000_000);
     }
     expect(bench.reasons).toContain("HOST_STAYS");
-    expect(bench.kinds()).not.toContain("shutdown-copy");
+    expect(bench.kinds()).not.toContain("shutdown-instance");
     expect(bench.reports.at(-1)?.leaving).toBeUndefined();
   });
 
@@ -61,7 +61,7 @@ describe("a host that is being stopped", () => {
     if (order.kind !== "run") throw new Error("no start");
     bench.assign([{ ...order, vm: "b", record: { ...order.record, vm: "b" } }], { clears: true });
     bench.run(1_000_000);
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
     const reported = bench.reports.at(-1)?.records.find(({ vm }) => vm === "b");
     expect(reported).toMatchObject({ placement, released: { to: null } });
   });
@@ -174,7 +174,7 @@ describe("the departure of a host", () => {
     expect(mayGo()).toBe(false);
     leave(8);
     expect(mayGo()).toBe(true);
-    expect(bench.kinds()).not.toContain("shutdown-copy");
+    expect(bench.kinds()).not.toContain("shutdown-instance");
     expect(bench.copies).toMatchObject([{ vm: "a", state: "running" }]);
   });
 

@@ -13,7 +13,7 @@ describe("a VM host", () => {
       "save-records",
       "reset-storage",
       "renew-gates",
-      "start-copy",
+      "start-instance",
       "renew-gates",
     ]);
     const openings = bench.done.flatMap((step) => (step.kind === "renew-gates" ? [step.open] : []));
@@ -27,14 +27,14 @@ describe("a VM host", () => {
     bench.failing.add("renew-gates");
     bench.assign([run()]);
     bench.run(300_000);
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ vm: "a", state: "starting", placement: OURS }]);
   });
 
   it("reopens the storage gate of a starting instance, whose start waits for it on NFS", () => {
     const bench = new HostBench();
     bench.run(1_200_000);
-    bench.held.add("start-copy");
+    bench.held.add("start-instance");
     bench.assign([run()]);
     bench.run(100_000);
     bench.run(1_100_000, "none");
@@ -57,9 +57,9 @@ describe("a VM host", () => {
 
   it("forgets a failed pause once the instance is gone", () => {
     const bench = running();
-    bench.failing.add("pause-copy");
+    bench.failing.add("pause-instance");
     bench.run(1_500_000, "none");
-    expect(Object.keys(bench.state.failedSteps)).toEqual(["copy:a/pause-copy"]);
+    expect(Object.keys(bench.state.failedSteps)).toEqual(["copy:a/pause-instance"]);
     bench.run(100_000);
     bench.assign([{ kind: "destroy", vm: "a", owner: 2, forget: false }]);
     bench.run(1_000_000);
@@ -152,10 +152,10 @@ describe("a VM host", () => {
     ]);
     bench.assign([run({ term: 1, number: 5 })]);
     bench.run(100_000);
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
     bench.assign([run()]);
     bench.run(100_000);
-    expect(bench.kinds()).toContain("start-copy");
+    expect(bench.kinds()).toContain("start-instance");
   });
 
   it.each([
@@ -184,22 +184,22 @@ describe("a VM host", () => {
     bench.run(1_200_000);
     bench.assign([run(OURS, 700_000)]);
     bench.run(650_000);
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
     bench.run(100_000);
-    expect(bench.kinds()).toContain("start-copy");
+    expect(bench.kinds()).toContain("start-instance");
   });
 
   it("closes the gate and pauses when the lease lapses, and resumes only on a later confirmation", () => {
     const bench = running();
     bench.run(1_200_000, "none");
-    expect(bench.kinds().slice(-2)).toEqual(["pause-copy", "reset-storage"]);
+    expect(bench.kinds().slice(-2)).toEqual(["pause-instance", "reset-storage"]);
     bench.done = [];
     bench.run(500_000);
     expect(bench.kinds()).toEqual([]);
     bench.assign([run()]);
     bench.run(100_000);
     expect(bench.kinds()[0]).toBe("renew-gates");
-    expect(bench.kinds()).toContain("resume-copy");
+    expect(bench.kinds()).toContain("resume-instance");
   });
 
   it("notices a lapse during a freeze, so that a fresh lease does not revive an old confirmation", () => {
@@ -208,7 +208,7 @@ describe("a VM host", () => {
     bench.grant("lease");
     bench.run(200_000);
     expect(bench.reasons).toContain("VM_LEASE_LAPSED");
-    expect(bench.kinds()).toContain("pause-copy");
+    expect(bench.kinds()).toContain("pause-instance");
     expect(bench.kinds()).not.toContain("renew-gates");
   });
 
@@ -227,7 +227,7 @@ describe("a VM host", () => {
     bench.run(100_000);
     expect(bench.reasons).toContain("VM_ORDER_REFUSED");
     expect(bench.state.adopted).toEqual(adopted);
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
   });
 
   it("reports no instance only when it is destroyed, its connections are reset, its writes have settled and the release is stored", () => {
@@ -236,7 +236,7 @@ describe("a VM host", () => {
     bench.assign([{ kind: "destroy", vm: "a", owner: 2, forget: false }]);
     const reportsNone = () => bench.reports.at(-1)?.copies.length === 0;
     bench.run(90_000);
-    expect(bench.kinds().slice(0, 3)).toEqual(["shut-gates", "destroy-copy", "reset-storage"]);
+    expect(bench.kinds().slice(0, 3)).toEqual(["shut-gates", "destroy-instance", "reset-storage"]);
     expect(reportsNone()).toBe(false);
     bench.run(200_000);
     expect(reportsNone()).toBe(false);
@@ -258,10 +258,10 @@ describe("a VM host", () => {
     bench.assign([run()]);
     bench.run(400_000);
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ state: "running", placement: null }]);
-    expect(bench.kinds()).not.toContain("destroy-copy");
+    expect(bench.kinds()).not.toContain("destroy-instance");
     bench.assign([{ kind: "destroy", vm: "a", owner: null, forget: false }]);
     bench.run(10_000);
-    expect(bench.kinds()).toContain("destroy-copy");
+    expect(bench.kinds()).toContain("destroy-instance");
   });
 
   it("keeps the gates open across a crash of its process, because open gates prove that the lease never lapsed", () => {
@@ -270,7 +270,7 @@ describe("a VM host", () => {
     bench.open = [{ vm: "a", network: true, storage: true, remainingUs: 600_000 }];
     bench.run(300_000);
     expect(bench.kinds()).toContain("renew-gates");
-    expect(bench.kinds()).not.toContain("pause-copy");
+    expect(bench.kinds()).not.toContain("pause-instance");
     expect(bench.kinds()).not.toContain("shut-gates");
   });
 
@@ -278,7 +278,7 @@ describe("a VM host", () => {
     const bench = new HostBench([recordAt(OURS)], 2);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.run(1_500_000);
-    expect(bench.kinds()).toContain("pause-copy");
+    expect(bench.kinds()).toContain("pause-instance");
     expect(bench.kinds()).not.toContain("renew-gates");
     expect(bench.reports.at(-1)?.copies[0]).toMatchObject({ confirmed: false, wasOut: true });
   });
@@ -291,7 +291,7 @@ describe("a VM host", () => {
     expect(bench.kinds()).toContain("reset-storage");
     bench.done = [];
     bench.run(1_200_000, "none");
-    expect(bench.kinds()).toEqual(["save-records", "pause-copy", "reset-storage"]);
+    expect(bench.kinds()).toEqual(["save-records", "pause-instance", "reset-storage"]);
   });
 
   it("resets connections again when a paused instance ends, because it may have been resumed meanwhile", () => {
@@ -302,7 +302,7 @@ describe("a VM host", () => {
     bench.grant("lease");
     bench.assign([{ kind: "destroy", vm: "a", owner: 2, forget: false }]);
     bench.run(400_000);
-    expect(bench.kinds().slice(0, 2)).toEqual(["destroy-copy", "reset-storage"]);
+    expect(bench.kinds().slice(0, 2)).toEqual(["destroy-instance", "reset-storage"]);
   });
 
   it("never starts twice under one placement", () => {
@@ -314,11 +314,11 @@ describe("a VM host", () => {
     bench.done = [];
     bench.assign([run()]);
     bench.run(300_000);
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
     expect(bench.reports.at(-1)?.failures[0]).toMatchObject({ vm: "a", code: "VM_ENDED" });
     bench.assign([run({ term: 1, number: 11 })]);
     bench.run(300_000);
-    expect(bench.kinds()).toContain("start-copy");
+    expect(bench.kinds()).toContain("start-instance");
   });
 
   it("lets the traffic through a gate of the previous incarnation settle, counted from its close", () => {
@@ -329,14 +329,14 @@ describe("a VM host", () => {
     bench.run(300_000);
     bench.assign([run()]);
     bench.run(300_000);
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
     bench.held.clear();
     bench.answerAll();
     bench.run(90_000);
-    expect(bench.kinds()).toContain("destroy-copy");
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).toContain("destroy-instance");
+    expect(bench.kinds()).not.toContain("start-instance");
     bench.run(200_000);
-    expect(bench.kinds()).toContain("start-copy");
+    expect(bench.kinds()).toContain("start-instance");
   });
 
   it("is clean while out of the view once its own VMs are paused and relocated ones are destroyed", () => {
@@ -354,7 +354,7 @@ describe("a VM host", () => {
     expect(bench.copies).toEqual([]);
     bench.run(300_000, "out");
     expect(bench.clean).toBe(1);
-    expect(bench.kinds()).not.toContain("resume-copy");
+    expect(bench.kinds()).not.toContain("resume-instance");
   });
 
   it("is not kept out of the view by unmanaged domains", () => {
@@ -364,10 +364,10 @@ describe("a VM host", () => {
     bench.run(1_500_000, "out");
     expect(bench.clean).toBe(1);
     expect(bench.copies).toEqual([{ vm: "foreign", state: "running" }]);
-    expect(bench.kinds()).not.toContain("pause-copy");
+    expect(bench.kinds()).not.toContain("pause-instance");
     // Once an order names the domain, it does keep the host out.
     const view = { term: 1, number: 2 };
-    bench.held.add("destroy-copy");
+    bench.held.add("destroy-instance");
     bench.assign([{ kind: "destroy", vm: "foreign", owner: 2, forget: false }], { view });
     bench.run(100_000, "out");
     expect(bench.clean).toBeNull();
@@ -377,7 +377,7 @@ describe("a VM host", () => {
     const bench = new HostBench();
     bench.run(1_200_000);
     const record = recordAt(OURS);
-    bench.held.add("receive-copy");
+    bench.held.add("receive-instance");
     bench.assign([{ kind: "incoming", vm: "a", placement: OURS, from: 2, record }]);
     bench.run(100_000);
     expect(bench.reports.at(-1)?.copies[0]).toMatchObject({ state: "incoming", confirmed: false });
@@ -387,7 +387,7 @@ describe("a VM host", () => {
       "reset-storage",
       "renew-gates",
       "save-records",
-      "receive-copy",
+      "receive-instance",
     ]);
     // The target's QEMU starts when the source begins to send. Until then, a missing instance has not ended.
     bench.input({ kind: "changed" });
@@ -396,7 +396,7 @@ describe("a VM host", () => {
     bench.copies = [{ vm: "a", state: "incoming-complete" }];
     bench.input({ kind: "changed" });
     bench.run(400_000);
-    expect(bench.kinds()).not.toContain("resume-copy");
+    expect(bench.kinds()).not.toContain("resume-instance");
     const openings = () => bench.done.flatMap((step) => (step.kind === "renew-gates" ? step.open : []));
     expect(openings().every(({ network }) => !network)).toBe(true);
     bench.done = [];
@@ -404,7 +404,7 @@ describe("a VM host", () => {
     bench.run(200_000);
     expect(bench.kinds()).not.toContain("shut-gates");
     expect(bench.kinds()).not.toContain("reset-storage");
-    expect(bench.kinds().indexOf("resume-copy")).toBeGreaterThan(bench.kinds().indexOf("save-records"));
+    expect(bench.kinds().indexOf("resume-instance")).toBeGreaterThan(bench.kinds().indexOf("save-records"));
     expect(openings().at(-1)).toEqual({ vm: "a", network: true, storage: true });
   });
 
@@ -423,7 +423,7 @@ describe("a VM host", () => {
     bench.assign([incoming]);
     bench.run(200_000);
     expect(bench.kinds().slice(0, 2)).toEqual(["reset-storage", "renew-gates"]);
-    expect(bench.kinds()).not.toContain("receive-copy");
+    expect(bench.kinds()).not.toContain("receive-instance");
   });
 
   it("destroys an instance that no master ordered before it starts its own", () => {
@@ -431,11 +431,11 @@ describe("a VM host", () => {
     bench.copies = [{ vm: "a", state: "running" }];
     bench.run(1_200_000);
     expect(bench.reasons).toContain("VM_FOREIGN");
-    expect(bench.kinds()).not.toContain("resume-copy");
+    expect(bench.kinds()).not.toContain("resume-instance");
     bench.assign([run()]);
     bench.run(400_000);
-    expect(bench.kinds().indexOf("destroy-copy")).toBeGreaterThanOrEqual(0);
-    expect(bench.kinds().indexOf("destroy-copy")).toBeLessThan(bench.kinds().indexOf("start-copy"));
+    expect(bench.kinds().indexOf("destroy-instance")).toBeGreaterThanOrEqual(0);
+    expect(bench.kinds().indexOf("destroy-instance")).toBeLessThan(bench.kinds().indexOf("start-instance"));
   });
 
   it("is not clean while a gate is open that an earlier incarnation with a longer token has left", () => {
@@ -447,7 +447,7 @@ describe("a VM host", () => {
     bench.assign([run()], { view: { term: 1, number: 2 } });
     expect(bench.clean).toBeNull();
     bench.run(8_000_000, "out");
-    expect([bench.clean, bench.kinds().includes("pause-copy")]).toEqual([1, true]);
+    expect([bench.clean, bench.kinds().includes("pause-instance")]).toEqual([1, true]);
   });
 });
 

@@ -54,14 +54,14 @@ describe("a silent hypervisor", () => {
 describe("a failed step on a host", () => {
   it("is remembered while it is retried, and forgotten when it is no longer wanted", () => {
     const bench = running();
-    bench.failing.add("shutdown-copy");
+    bench.failing.add("shutdown-instance");
     bench.assign([{ kind: "stop", vm: "a", placement: { term: 1, number: 10 } }]);
     bench.run(60_000_000);
-    expect(Object.keys(bench.state.failedSteps)).toEqual(["shutdown:a/shutdown-copy"]);
+    expect(Object.keys(bench.state.failedSteps)).toEqual(["shutdown:a/shutdown-instance"]);
     bench.copies = [];
     bench.input({ kind: "changed" });
     bench.run(29_000_000);
-    expect(Object.keys(bench.state.failedSteps)).toEqual(["shutdown:a/shutdown-copy"]);
+    expect(Object.keys(bench.state.failedSteps)).toEqual(["shutdown:a/shutdown-instance"]);
     bench.run(5_000_000);
     expect(bench.state.failedSteps).toEqual({});
   });
@@ -120,7 +120,7 @@ describe("a guest that keeps pausing itself", () => {
 
   it("is resumed at once the first time, and then with a back-off, which is reported", () => {
     const bench = running();
-    const resumed = () => bench.kinds().filter((kind) => kind === "resume-copy").length;
+    const resumed = () => bench.kinds().filter((kind) => kind === "resume-instance").length;
     bench.copies = [{ vm: "a", state: "paused" }];
     bench.input({ kind: "changed" });
     bench.run(50_000);
@@ -182,7 +182,7 @@ describe("a guest that keeps pausing itself", () => {
       }
       return bench.reasons.includes("VM_ENDED_HARD");
     };
-    bench.failing.add("shutdown-copy");
+    bench.failing.add("shutdown-instance");
     for (const order of [stop, run(), stop]) {
       bench.assign([order]);
       expect(isKilledWithin(58)).toBe(false);

@@ -85,9 +85,9 @@ describe("a VM with a lease grace", () => {
     const bench = withGrace();
     bench.run(2 * SECOND_US, "out");
     bench.assign([{ kind: "destroy", vm: "a", owner: null, forget: false }], { ...OUT, grace: GRACE });
-    expect(bench.done.filter((step) => closesVm(step) || step.kind === "destroy-copy")).toMatchObject([
+    expect(bench.done.filter((step) => closesVm(step) || step.kind === "destroy-instance")).toMatchObject([
       { kind: "shut-gates" },
-      { kind: "destroy-copy" },
+      { kind: "destroy-instance" },
     ]);
   });
 

@@ -48,9 +48,9 @@ describe("a tool's start of a VM that counts as running", () => {
     bench.input({ kind: "tool-start", vm: "a" });
     bench.run(TOKEN_US);
     expect(bench.done).toContainEqual(
-      expect.objectContaining({ kind: "destroy-copy", vm: "a", isGone: true }),
+      expect.objectContaining({ kind: "destroy-instance", vm: "a", isGone: true }),
     );
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
     const released = { wanted: "running", firstNode: bench.state.config.node, released: { to: null } };
     expect(bench.reports.at(-1)).toMatchObject({ failures: [], records: [released] });
   });
@@ -66,7 +66,7 @@ describe("a tool's start of a VM that counts as running", () => {
 
   it("is refused during a move, and the VM is then restarted", () => {
     const bench = following();
-    bench.failing.add("migrate-copy");
+    bench.failing.add("migrate-instance");
     bench.assign([{ kind: "migrate", vm: "a", placement: OURS, to: 3, target: { ...OURS, number: 99 } }]);
     bench.run(100_000);
     expect(objectionToToolStart(bench.state, "a", bench.nowUs)).toContain("moved");
@@ -109,7 +109,7 @@ describe("a hold", () => {
     bench.run(1_200_000);
     bench.assign([{ kind: "run", vm: "a", placement: OURS, record: { ...before, ...held }, waitUs: 0 }]);
     bench.run(300_000);
-    expect(bench.done.filter(({ kind }) => kind === "start-copy")).toMatchObject([
+    expect(bench.done.filter(({ kind }) => kind === "start-instance")).toMatchObject([
       { record: { started: { hold: "one" } } },
     ]);
   });

@@ -56,7 +56,7 @@ describe("a VM where it last ran", () => {
     ["a hold", { hold: { id: "h", node: 1 } }, false, { node: 2, withMib: 5 }],
   ])("is noted correctly after %s on another host", (_, change, fails, lastRun) => {
     const host = new HostBench();
-    if (fails) host.failing.add("start-copy");
+    if (fails) host.failing.add("start-instance");
     host.run(1_200_000);
     const ordered = { ...recordAt(OURS), lastRun: { node: 2, withMib: 5 }, ...change };
     host.assign([{ ...run(), record: ordered } as VmOrder]);

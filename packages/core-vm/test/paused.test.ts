@@ -26,7 +26,7 @@ describe("a guest that was paused outside Quorate", () => {
 
   it("is left alone and reported, and is reachable as soon as it is resumed", () => {
     const bench = pausedByOthers();
-    expect(bench.kinds()).not.toContain("resume-copy");
+    expect(bench.kinds()).not.toContain("resume-instance");
     expect(bench.reasons.filter((code) => code === "VM_PAUSED")).toHaveLength(1);
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ state: "paused", held: true, confirmed: true }]);
     const renewals = bench.done.flatMap((step) => (step.kind === "renew-gates" ? step.open : []));
@@ -36,7 +36,7 @@ describe("a guest that was paused outside Quorate", () => {
     bench.run(100_000);
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ state: "running" }]);
     expect(bench.reports.at(-1)?.copies[0]).not.toHaveProperty("held");
-    expect(bench.kinds()).not.toContain("pause-copy");
+    expect(bench.kinds()).not.toContain("pause-instance");
   });
 
   it("stays paused when the host loses and regains its quorum, with or without a restart of the process", () => {
@@ -45,10 +45,10 @@ describe("a guest that was paused outside Quorate", () => {
     bench.run(500_000);
     bench.assign([run()]);
     bench.run(500_000);
-    expect(bench.kinds()).not.toContain("resume-copy");
+    expect(bench.kinds()).not.toContain("resume-instance");
     expect(bench.state.vms["a"]?.open).toEqual({ network: true, storage: true });
     const next = nextIncarnation(bench.state.vms["a"]?.saved);
-    expect(next.kinds()).not.toContain("resume-copy");
+    expect(next.kinds()).not.toContain("resume-instance");
     expect(next.reports.at(-1)?.copies).toMatchObject([{ held: true }]);
   });
 
@@ -57,8 +57,8 @@ describe("a guest that was paused outside Quorate", () => {
     bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
     bench.run(100_000);
     const kinds = bench.kinds();
-    expect(kinds.indexOf("shutdown-copy")).toBeGreaterThan(kinds.indexOf("resume-copy"));
-    expect(kinds).toContain("resume-copy");
+    expect(kinds.indexOf("shutdown-instance")).toBeGreaterThan(kinds.indexOf("resume-instance"));
+    expect(kinds).toContain("resume-instance");
   });
 });
 
@@ -67,23 +67,23 @@ describe("a guest that was paused because the lease lapsed", () => {
     const bench = running();
     bench.held.add("save-records");
     bench.run(1_300_000, "none");
-    expect(bench.kinds()).not.toContain("pause-copy");
+    expect(bench.kinds()).not.toContain("pause-instance");
     bench.held.clear();
     bench.run(50_000, "none");
-    expect(bench.kinds()).toContain("pause-copy");
-    expect(nextIncarnation(bench.state.vms["a"]?.saved).kinds()).toContain("resume-copy");
+    expect(bench.kinds()).toContain("pause-instance");
+    expect(nextIncarnation(bench.state.vms["a"]?.saved).kinds()).toContain("resume-instance");
   });
 
   it("is paused even if the mark cannot be written", () => {
     const bench = running();
     bench.failing.add("save-records");
     bench.run(1_500_000, "none");
-    expect(bench.kinds()).toContain("pause-copy");
+    expect(bench.kinds()).toContain("pause-instance");
   });
 
   it("is resumed though the pause was carried out after it had been given up", () => {
     const bench = running();
-    bench.failing.add("pause-copy");
+    bench.failing.add("pause-instance");
     bench.run(1_100_000, "none");
     bench.copies = [PAUSED];
     bench.input({ kind: "changed" });
@@ -93,7 +93,7 @@ describe("a guest that was paused because the lease lapsed", () => {
     bench.run(500_000);
     bench.assign([run()]);
     bench.run(1_000_000);
-    expect(bench.kinds()).toContain("resume-copy");
+    expect(bench.kinds()).toContain("resume-instance");
     expect(bench.reasons).not.toContain("VM_PAUSED");
   });
 
@@ -101,15 +101,15 @@ describe("a guest that was paused because the lease lapsed", () => {
     "is resumed by the next incarnation too if the lease returns while the pause is %s",
     (how) => {
       const bench = running();
-      bench.held.add("resume-copy");
-      if (how === "under way") bench.held.add("pause-copy");
-      else bench.failing.add("pause-copy");
+      bench.held.add("resume-instance");
+      if (how === "under way") bench.held.add("pause-instance");
+      else bench.failing.add("pause-instance");
       bench.run(1_100_000, "none");
       bench.run(500_000);
       bench.assign([run()]);
       bench.run(1_000_000);
       expect(bench.state.vms["a"]?.instance?.state).toBe("running");
-      expect(nextIncarnation(bench.state.vms["a"]?.saved).kinds()).toContain("resume-copy");
+      expect(nextIncarnation(bench.state.vms["a"]?.saved).kinds()).toContain("resume-instance");
       bench.held.clear();
       bench.run(1_000_000);
       expect(bench.state.vms["a"]?.saved?.suspended).toBe(false);
@@ -117,6 +117,6 @@ describe("a guest that was paused because the lease lapsed", () => {
   );
 
   it("is resumed even if an older version paused it without a mark", () => {
-    expect(nextIncarnation(recordAt(OURS)).kinds()).toContain("resume-copy");
+    expect(nextIncarnation(recordAt(OURS)).kinds()).toContain("resume-instance");
   });
 });

@@ -149,7 +149,7 @@ describe("the host", () => {
     const bench = running();
     const target = { term: 1, number: 20 };
     const leave = (leftUs: number) => bench.input({ kind: "leave", leftUs, keepsLocal: true });
-    for (const kind of ["migrate-copy", "cancel-migration"] as const) bench.held.add(kind);
+    for (const kind of ["migrate-instance", "cancel-migration"] as const) bench.held.add(kind);
     const isCancelled = () => bench.steps.some(({ step }) => step.kind === "cancel-migration");
     leave(30_000_000);
     for (let second = 0; second < 28; second += 1) {
@@ -159,7 +159,7 @@ describe("the host", () => {
       if (second === 20) expect(isCancelled()).toBe(false);
     }
     expect(isCancelled()).toBe(true);
-    expect(bench.kinds()).not.toContain("shutdown-copy");
+    expect(bench.kinds()).not.toContain("shutdown-instance");
   });
 
   it("shuts its VMs down when the master ignores the stop, since that master would start them elsewhere at once", () => {
@@ -169,7 +169,7 @@ describe("the host", () => {
       bench.assign([run()]);
       bench.run(1_000_000);
     }
-    expect(bench.kinds()).toContain("shutdown-copy");
+    expect(bench.kinds()).toContain("shutdown-instance");
   });
 
   it("keeps `returns` in the record after its restart, until it has a lease", () => {

@@ -44,7 +44,7 @@ describe("a host with a VM that is fenced by its storage", () => {
     bench.run(90_000);
     expect(storageSteps(bench)).toEqual(["join-storage", "fence-storage"]);
     bench.run(10_000);
-    expect(storageSteps(bench).at(-1)).toBe("start-copy");
+    expect(storageSteps(bench).at(-1)).toBe("start-instance");
     expect(bench.reasons).toContain("VM_STORAGE_FENCED");
     expect(bench.state.vms["a"]?.saved?.started).toMatchObject(SAN);
   });
@@ -80,7 +80,7 @@ describe("a host with a VM that is fenced by its storage", () => {
       if (kind !== null) bench.failing.add(kind);
       bench.assign([kind === null ? order({}) : order()]);
       bench.run(500_000);
-      expect(bench.kinds()).not.toContain("start-copy");
+      expect(bench.kinds()).not.toContain("start-instance");
       expect(bench.reports.at(-1)).toMatchObject({
         records: [{ released: { to: null } }],
         failures: [{ vm: "a", code: kind === null ? "VM_EDITED" : "TOOL_FAILED" }],
@@ -99,7 +99,12 @@ describe("a host with a VM that is fenced by its storage", () => {
     }
     bench.held.clear();
     bench.run(200_000);
-    expect(storageSteps(bench)).toEqual(["pause-copy", "join-storage", "join-storage", "resume-copy"]);
+    expect(storageSteps(bench)).toEqual([
+      "pause-instance",
+      "join-storage",
+      "join-storage",
+      "resume-instance",
+    ]);
   });
 
   // The master does not learn that an instance has lost its gate while the host is out.
@@ -131,7 +136,7 @@ describe("a host with a VM that is fenced by its storage", () => {
       expect(storageSteps(bench)).toEqual([]);
       bench.assign([order()], { view: { term: bench.term, number: 3 } });
       bench.run(200_000);
-      expect(storageSteps(bench)).toEqual(["join-storage", "resume-copy"]);
+      expect(storageSteps(bench)).toEqual(["join-storage", "resume-instance"]);
     },
   );
 
@@ -167,11 +172,12 @@ describe("a host that must register a new path while two VMs run", () => {
     bench.isUnregistered = true;
     return bench;
   }
-  const paused = ({ done }: HostBench) => done.flatMap((step) => (step.kind === "pause-copy" ? step.vm : []));
+  const paused = ({ done }: HostBench) =>
+    done.flatMap((step) => (step.kind === "pause-instance" ? step.vm : []));
 
   it("pauses neither during the live migration of one", () => {
     const bench = withSecond();
-    bench.held.add("migrate-copy");
+    bench.held.add("migrate-instance");
     const [ofSecond, target] = [
       { vm: "b", placement: OURS },
       { term: 1, number: 11 },

@@ -99,7 +99,7 @@ describe("a host that is asked to make a VM unprotected", () => {
     expect(recordOn(bench)?.unprotected).toBeUndefined();
     expect(bench.kinds()).not.toContain("shut-gates");
     bench.run(2_000_000, "none");
-    expect(bench.kinds()).toContain("pause-copy");
+    expect(bench.kinds()).toContain("pause-instance");
   });
 
   it("without a quorum, reports the VM as protected only after its writes have settled", () => {
@@ -247,7 +247,7 @@ describe("a released VM", () => {
     bench.run(1_000_000);
     bench.run(3_000_000, "none");
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ state: "running", unprotected: true }]);
-    expect(bench.kinds()).not.toContain("shutdown-copy");
+    expect(bench.kinds()).not.toContain("shutdown-instance");
   });
 
   it("gives up its placement without a failure when its process ends, even without a lease", () => {
@@ -268,7 +268,7 @@ describe("a released VM", () => {
     bench.run(1_200_000);
     bench.assign([marked({ ...recordAt(OURS), ...handedBack })]);
     bench.run(1_000_000);
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
   });
 
   it("stays with its host, and is placed nowhere after its end", () => {

@@ -34,7 +34,7 @@ describe("a host whose disk takes no writes", () => {
     host.run(2_000_000);
     expect(reported(host)).toEqual(OVER);
     expect(host.reports.at(-1)?.records).toMatchObject([{ released: null }]);
-    expect(host.kinds()).not.toContain("start-copy");
+    expect(host.kinds()).not.toContain("start-instance");
     host.failing.clear();
     host.run(30_000_000);
     expect(reported(host)).toEqual({ states: [], unsavedReleases: undefined });

@@ -20,5 +20,5 @@ it.each([
   bench.held.clear();
   bench.run(1_500_000);
   expect(bench.reports.at(-1)).toMatchObject({ copies: [], records: [{ released: { to: null } }] });
-  expect(bench.kinds()).not.toContain("start-copy");
+  expect(bench.kinds()).not.toContain("start-instance");
 });

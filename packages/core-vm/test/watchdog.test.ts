@@ -47,7 +47,7 @@ describe("the watchdog of a host", () => {
     const at = (kind: string) => kinds.indexOf(kind);
     expect(at("arm-watchdog")).toBeGreaterThan(-1);
     expect(at("arm-watchdog")).toBeLessThan(at("save-records"));
-    expect(at("save-records")).toBeLessThan(at("start-copy"));
+    expect(at("save-records")).toBeLessThan(at("start-instance"));
     expect(saved(bench)).toMatchObject(GUARANTEE);
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ vm: "a", watchdogOnTime: true }]);
   });
@@ -58,7 +58,7 @@ describe("the watchdog of a host", () => {
   ])("is not armed for a VM that %s", (_, change) => {
     const bench = ordered(change);
     bench.run(5_000_000);
-    expect(bench.kinds()).toContain("start-copy");
+    expect(bench.kinds()).toContain("start-instance");
     expect(watchdog(bench)).toEqual([]);
   });
 
@@ -113,7 +113,7 @@ describe("the watchdog of a host", () => {
     const bench = unarmed();
     bench.assign([order({ gated: false })]);
     bench.run(300_000);
-    expect(bench.kinds()).toContain("start-copy");
+    expect(bench.kinds()).toContain("start-instance");
     expect(saved(bench)?.watchdogUs).toBeUndefined();
     expect(bench.reasons).toContain("TOOL_FAILED");
   });
@@ -122,7 +122,7 @@ describe("the watchdog of a host", () => {
     const bench = unarmed();
     bench.assign([order(GUARANTEE)]);
     bench.run(1_000_000);
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
     expect(bench.reports.at(-1)?.failures).toMatchObject([{ vm: "a", code: "WATCHDOG_MISSING" }]);
     expect(saved(bench)).toMatchObject({ ...GUARANTEE, released: { to: null } });
   });
@@ -131,7 +131,7 @@ describe("the watchdog of a host", () => {
     const bench = unarmed();
     bench.assign([{ ...order(GUARANTEE), kind: "incoming", from: 2 }]);
     bench.run(1_000_000);
-    expect(bench.kinds()).not.toContain("receive-copy");
+    expect(bench.kinds()).not.toContain("receive-instance");
     expect(bench.reports.at(-1)).toMatchObject({ copies: [], records: [] });
     expect(bench.reports.at(-1)?.failures).toMatchObject([{ placement: OURS, code: "WATCHDOG_MISSING" }]);
   });
@@ -143,7 +143,7 @@ describe("the watchdog of a host", () => {
     bench.run(1_200_000);
     bench.assign([order({ gated: false })]);
     bench.run(1_000_000);
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
     expect(saved(bench)).toMatchObject(GUARANTEE);
   });
 
@@ -151,7 +151,7 @@ describe("the watchdog of a host", () => {
     const bench = unarmed();
     bench.assign([order({ ...GUARANTEE, storage: "local" })]);
     bench.run(1_000_000);
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
   });
 
   it("that could not be armed is tried again for the next VM, however long ago that was", () => {
@@ -166,7 +166,7 @@ describe("the watchdog of a host", () => {
     bench.assign([order({ gated: false })]);
     bench.run(500_000);
     expect(saved(bench)).toMatchObject(GUARANTEE);
-    expect(bench.kinds()).toContain("start-copy");
+    expect(bench.kinds()).toContain("start-instance");
   });
 
   it("is not armed for a VM that is already running without a guarantee", () => {
@@ -175,7 +175,7 @@ describe("the watchdog of a host", () => {
     bench.run(1_200_000);
     bench.assign([order({ gated: false })]);
     bench.run(2_000_000);
-    expect(bench.kinds()).toContain("resume-copy");
+    expect(bench.kinds()).toContain("resume-instance");
     expect(watchdog(bench)).toEqual([]);
   });
 });
@@ -196,13 +196,13 @@ describe("the watchdog that an earlier incarnation left armed", () => {
     expect(bench.reasons).toContain("WATCHDOG_STARVES");
     bench.held.add("adopt-watchdog");
     bench.run(300_000);
-    expect(bench.kinds()).toContain("pause-copy");
+    expect(bench.kinds()).toContain("pause-instance");
     bench.assign([order(GUARANTEE)]);
     bench.run(300_000);
-    expect(bench.kinds()).not.toContain("resume-copy");
+    expect(bench.kinds()).not.toContain("resume-instance");
     bench.held.clear();
     bench.run(300_000);
-    expect(bench.kinds()).toContain("resume-copy");
+    expect(bench.kinds()).toContain("resume-instance");
     expect(bench.state.watchdog?.timeoutUs).toBe(WATCHDOG_US);
   });
 
@@ -257,7 +257,7 @@ describe("a VM whose host has lost its watchdog", () => {
     bench.run(500_000);
     expect(bench.copies).toHaveLength(1);
     lose(bench);
-    bench.held.add("destroy-copy");
+    bench.held.add("destroy-instance");
     bench.run(WATCHDOG_US);
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ vm: "a", unguarded: true }]);
     expect(bench.reasons).toContain("WATCHDOG_LOST");
@@ -276,7 +276,7 @@ describe("a VM whose host has lost its watchdog", () => {
     expect(saved(bench)).toMatchObject({ ...GUARANTEE, released: null });
     lose(bench);
     bench.run(10_000_000);
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
     expect(saved(bench)?.released).toMatchObject({ to: null });
   });
 
@@ -289,7 +289,7 @@ describe("a VM whose host has lost its watchdog", () => {
     bench.failing.clear();
     bench.run(WATCHDOG_US);
     expect(bench.copies).toHaveLength(1);
-    expect(bench.kinds()).not.toContain("destroy-copy");
+    expect(bench.kinds()).not.toContain("destroy-instance");
     expect(bench.state.watchdog).not.toBeNull();
   });
 
@@ -304,12 +304,12 @@ describe("a VM whose host has lost its watchdog", () => {
     bench.done = [];
     bench.assign([{ ...order(GUARANTEE), placement: { term: 1, number: 11 } }]);
     bench.run(500_000);
-    expect(bench.kinds()).not.toContain("start-copy");
+    expect(bench.kinds()).not.toContain("start-instance");
     bench.held.clear();
     bench.run(500_000);
     const kinds = bench.kinds();
     expect(kinds.indexOf("arm-watchdog")).toBeGreaterThan(-1);
-    expect(kinds.indexOf("arm-watchdog")).toBeLessThan(kinds.indexOf("start-copy"));
+    expect(kinds.indexOf("arm-watchdog")).toBeLessThan(kinds.indexOf("start-instance"));
   });
 });
 

@@ -58,7 +58,7 @@ async function longestOutages(seed: number, actions: FaultAction[], endMs: numbe
   world.at(us(SETTLED_MS), poll);
   await simulation.run();
   expect(world.violations).toEqual([]);
-  const starts = world.faults.get("vm-start-copy") ?? 0;
+  const starts = world.faults.get("vm-start-instance") ?? 0;
   return { longest, starts };
 }
 

@@ -19,8 +19,8 @@ describe("virtual machines in the simulated world", () => {
       for (let seed = 1; seed <= SEEDS; seed += 1) {
         const { violations, faults } = await runSeed({ seed, generator });
         expect(violations, `seed ${seed}`).toEqual([]);
-        counts.starts += faults["vm-start-copy"] ?? 0;
-        counts.resumes += faults["vm-resume-copy"] ?? 0;
+        counts.starts += faults["vm-start-instance"] ?? 0;
+        counts.resumes += faults["vm-resume-instance"] ?? 0;
       }
       // Each run starts three VMs at the beginning. Without further starts the faults would have tested nothing.
       expect(counts.starts).toBeGreaterThan(3 * SEEDS);
@@ -112,7 +112,7 @@ describe("virtual machines in the simulated world", () => {
       ...lengths,
     });
     expect(violations).toEqual([]);
-    expect(faults["vm-start-copy"]).toBeGreaterThan(4);
+    expect(faults["vm-start-instance"]).toBeGreaterThan(4);
   });
 
   it("a release that has failed without follow does not prevent a hold", async () => {
@@ -130,7 +130,7 @@ describe("virtual machines in the simulated world", () => {
       healUs: 1_000_000,
     });
     expect(violations).toEqual([]);
-    expect(faults).toMatchObject({ "vm-command-refused": 1, "vm-start-copy": 2 });
+    expect(faults).toMatchObject({ "vm-command-refused": 1, "vm-start-instance": 2 });
   });
 
   it("shrinking keeps the VMs of a run that fails because of them", async () => {

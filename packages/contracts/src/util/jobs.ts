@@ -6,7 +6,7 @@
 export interface PollOptions {
   /** The pause between the end of one check and the next. */
   readonly everyMs: number;
-  /** No check begins after one that ended later than this. */
+  /** Polling stops after this long. A check that has begun by then is still completed. */
   readonly limitMs: number;
 }
 

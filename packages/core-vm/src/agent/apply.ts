@@ -26,7 +26,7 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
   // A failed look is no problem of its own: the move that follows shows whether libvirt works.
   if (operation.step.kind === "check-backup")
     return takeBackup(context, operation.step.vm, outcome.kind === "backup-seen" ? outcome.sign : undefined);
-  if (operation.step.kind === "shutdown-copy")
+  if (operation.step.kind === "shutdown-instance")
     return takeAsked(context, factsFor(state, operation.step.vm), outcome);
   if (outcome.kind === "failed") {
     // A migration that this host cancelled does not count as a failed step.
@@ -82,16 +82,16 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "inspect-copies":
     case "inspect-gates":
     case "renew-gates":
-    case "receive-copy":
+    case "receive-instance":
     case "cancel-migration":
-    case "announce-copy":
+    case "announce-instance":
     case "arm-watchdog":
     case "join-storage":
     case "probe-guest":
     case "check-backup":
-    case "shutdown-copy":
+    case "shutdown-instance":
       // A plain "done" changes nothing for these steps. The end of a migration comes with the outcome of
-      // `migrate-copy`.
+      // `migrate-instance`.
       return;
     case "set-clock":
       return takeClock(context, operation, null);
@@ -126,7 +126,7 @@ function applyDone(context: VmContext, operation: VmOperation): void {
         Object.assign(facts, { hasLeftovers: false, wasFoundOpen: false });
       return;
     }
-    case "start-copy": {
+    case "start-instance": {
       const facts = factsFor(context.state, step.vm);
       facts.unannounced = true;
       if (!isHold(facts)) {
@@ -137,7 +137,7 @@ function applyDone(context: VmContext, operation: VmOperation): void {
       if (context.nowUs < (facts.reconnectsUntilUs ?? 0)) context.state.instancesStale = true;
       return setInstance(context, step.vm, "running");
     }
-    case "resume-copy":
+    case "resume-instance":
       notePauseEnd(context, factsFor(context.state, step.vm));
       factsFor(context.state, step.vm).unannounced = true;
       setSuspended(factsFor(context.state, step.vm), false);
@@ -145,16 +145,16 @@ function applyDone(context: VmContext, operation: VmOperation): void {
       context.state.instancesStale = true;
       setInstance(context, step.vm, "running");
       return step.pausesAgain === true ? keepPaused(context, factsFor(context.state, step.vm)) : undefined;
-    case "pause-copy":
+    case "pause-instance":
       return setInstance(context, step.vm, "paused");
-    case "destroy-copy": {
+    case "destroy-instance": {
       const facts = factsFor(context.state, step.vm);
       if (facts.instance === null) return;
       setInstance(context, step.vm, "ended");
       facts.destroyed = true;
       return;
     }
-    case "migrate-copy": {
+    case "migrate-instance": {
       const facts = factsFor(context.state, step.vm);
       facts.movedTo = facts.migrationTried;
       facts.migration = null;
@@ -169,11 +169,11 @@ function applyDone(context: VmContext, operation: VmOperation): void {
 function applyFailed(context: VmContext, operation: VmOperation, error: StepError): void {
   const { step } = operation;
   switch (step.kind) {
-    case "start-copy":
-    case "receive-copy":
+    case "start-instance":
+    case "receive-instance":
       // Whatever the attempt left behind is destroyed. The placement is over, and the master decides on the next one.
       return fail(context, step.vm, error, "ended");
-    case "migrate-copy":
+    case "migrate-instance":
       factsFor(context.state, step.vm).migration = null;
       fail(context, step.vm, error, "running");
       return keepPaused(context, factsFor(context.state, step.vm));
@@ -184,13 +184,13 @@ function applyFailed(context: VmContext, operation: VmOperation, error: StepErro
         refuseArrival(context.state, facts, error);
       return;
     }
-    case "announce-copy":
+    case "announce-instance":
       factsFor(context.state, step.vm).unannounced = true;
       return;
-    case "pause-copy":
-    case "resume-copy":
-    case "shutdown-copy":
-    case "destroy-copy":
+    case "pause-instance":
+    case "resume-instance":
+    case "shutdown-instance":
+    case "destroy-instance":
     case "inspect-copies":
     case "cancel-migration":
       context.state.instancesStale = true;

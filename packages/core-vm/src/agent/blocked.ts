@@ -10,7 +10,7 @@ import { factsFor, type VmContext, type VmHostState } from "./state.ts";
 import { orderInterruption } from "./interrupt.ts";
 
 /** A start is left to its timeout, because it may be installing firmware files. */
-const KILLABLE: readonly VmStep["kind"][] = ["pause-copy", "migrate-copy", "receive-copy"];
+const KILLABLE: readonly VmStep["kind"][] = ["pause-instance", "migrate-instance", "receive-instance"];
 
 export function hasStep({ operations }: VmHostState, { vm }: VmFacts): boolean {
   return operations[instanceKey(vm)] !== undefined;
@@ -39,7 +39,7 @@ export function killIfBlocked(context: VmContext, facts: VmFacts, reason: Reason
   if (operation.overtaken && waitsUntil(context, (facts.killedAtUs ?? 0) + context.state.config.tokenUs))
     return;
   if (isBlockedByGate(context, facts))
-    orderInterruption(context, killKey(vm), { kind: "destroy-copy", vm, reason });
+    orderInterruption(context, killKey(vm), { kind: "destroy-instance", vm, reason });
 }
 
 /** Notes that the kill has completed. The instance's state still follows from the outcome of the blocked step. */

@@ -23,6 +23,6 @@ function fenceStateOf(state: VmHostState, facts: VmFacts, hasLease: boolean): Fe
   // No master starts a VM elsewhere before a host with a lease has reported that it has no instance.
   if (isUnprotected(facts) || (hasLease && !facts.wasOut)) return "owned";
   if (facts.instance === null) return "ended";
-  const isPausing = hasStep(state, facts) || hasFailed(state, instanceKey(facts.vm), "pause-copy");
+  const isPausing = hasStep(state, facts) || hasFailed(state, instanceKey(facts.vm), "pause-instance");
   return facts.instance.state === "paused" && facts.storage === "clean" && !isPausing ? "paused" : "running";
 }

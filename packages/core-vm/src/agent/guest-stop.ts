@@ -76,7 +76,7 @@ export function planStop(context: VmContext, facts: VmFacts, order: VmOrder & { 
   if (facts.stop === undefined && state === "paused" && mayWait) return resume(context, facts);
   const stop = facts.stop ?? beginStop(context, facts, order);
   if (state === "running" && !waitsUntil(context, stop.askAtUs))
-    orderStep(context, shutdownKey(facts.vm), { kind: "shutdown-copy", vm: facts.vm });
+    orderStep(context, shutdownKey(facts.vm), { kind: "shutdown-instance", vm: facts.vm });
   const limit = limitOf(context, facts, stop);
   if (limit !== null && !waitsUntil(context, limit.atUs)) {
     const seconds = Math.round((context.nowUs - stop.sinceUs) / 1_000_000);
@@ -138,7 +138,7 @@ function forceOff(
   const { state, nowUs } = context;
   const message = `${vm} is being forced off, as if its power were cut, because ${why}.`;
   const reason = issuedBy({ code: "VM_ENDED_HARD" as const, message, facts: { seconds } }, by);
-  if (!orderInterruption(context, instanceKey(vm), { kind: "destroy-copy", vm, reason })) return;
+  if (!orderInterruption(context, instanceKey(vm), { kind: "destroy-instance", vm, reason })) return;
   const others = state.forcedOff.filter(({ stop }) => stop.vm !== vm);
   state.forcedOff = [...others, { stop: { vm, placement, message }, atUs: nowUs }];
 }
@@ -151,10 +151,10 @@ export function takeAsked(context: VmContext, facts: VmFacts, outcome: VmOutcome
   if (stop === undefined) return;
   // A guest that is shutting down, or that disk errors pause, may well refuse.
   if (outcome.kind === "failed" && !stop.wasAsked && !keepsPausing(facts))
-    return noteFailure(context, shutdownKey(vm), "shutdown-copy", outcome.error);
+    return noteFailure(context, shutdownKey(vm), "shutdown-instance", outcome.error);
   // The guest's time begins when it has been asked.
   const sinceUs = isUnasked(context, facts) ? nowUs : stop.sinceUs;
-  clearFailure(state, shutdownKey(vm), "shutdown-copy");
+  clearFailure(state, shutdownKey(vm), "shutdown-instance");
   const askAtUs = nowUs + (isOverdue(context, stop) ? ASK_OVERDUE_AGAIN_US : ASK_AGAIN_US);
   facts.stop = { ...stop, sinceUs, askAtUs, wasAsked: stop.wasAsked || outcome.kind !== "failed" };
 }
@@ -187,7 +187,7 @@ export function reviewStop(context: VmContext, facts: VmFacts): void {
 }
 
 function isUnasked({ state }: VmContext, facts: VmFacts): boolean {
-  return failureOf(state, shutdownKey(facts.vm), "shutdown-copy") !== undefined && !keepsPausing(facts);
+  return failureOf(state, shutdownKey(facts.vm), "shutdown-instance") !== undefined && !keepsPausing(facts);
 }
 
 export function forgetForcedStops(context: VmContext): void {

@@ -199,7 +199,9 @@ function planRun(
   // A request that was meant for the last instance would shut this one down.
   if (context.state.operations[shutdownKey(facts.vm)] !== undefined) return;
   if (!isHold(facts) && waitsInQueue(context, facts, mayStart)) return;
-  if (!orderStep(context, instanceKey(facts.vm), { kind: "start-copy", vm: facts.vm, record: facts.record }))
+  if (
+    !orderStep(context, instanceKey(facts.vm), { kind: "start-instance", vm: facts.vm, record: facts.record })
+  )
     return;
   facts.begun = { ...facts.begun, started: true };
   facts.instance = { state: "starting", placement: order.placement, sinceUs: nowUs };
@@ -314,7 +316,7 @@ function planIncoming(context: VmContext, facts: VmFacts, order: VmOrder & { kin
     return noteUnguarded(context, facts, record, placement);
   }
   if (!facts.open.storage || !isJoined(context.state, facts)) return;
-  if (!orderStep(context, instanceKey(facts.vm), { kind: "receive-copy", vm: facts.vm, record, from }))
+  if (!orderStep(context, instanceKey(facts.vm), { kind: "receive-instance", vm: facts.vm, record, from }))
     return;
   facts.receiveTried = placement;
   facts.instance = { state: "incoming", placement, sinceUs: context.nowUs };
@@ -334,7 +336,7 @@ function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind
   if (waitsForBackup(context, facts, order)) return;
   const { vm, placement, to, target, bandwidthMibPerS } = order;
   const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
-  if (!orderStep(context, instanceKey(vm), { kind: "migrate-copy", vm, placement, to, target, ...limit }))
+  if (!orderStep(context, instanceKey(vm), { kind: "migrate-instance", vm, placement, to, target, ...limit }))
     return;
   beginMigration(context, facts, order);
   facts.migrationTried = order.target;

@@ -78,7 +78,7 @@ export function cancelMigration(context: VmContext, facts: VmFacts): void {
 
 /** Returns why this host cancelled the migration that has just failed. libvirt only reports "canceled by client". */
 export function cancellationOf({ vms }: VmHostState, { step }: VmOperation): StepError | null {
-  return step.kind === "migrate-copy" ? (vms[step.vm]?.migration?.cancelled ?? null) : null;
+  return step.kind === "migrate-instance" ? (vms[step.vm]?.migration?.cancelled ?? null) : null;
 }
 
 export function migrationReport({ migration, mark }: VmFacts): Pick<InstanceReport, "migration"> {
@@ -112,6 +112,6 @@ export function retainedIncomingOrders({ orders, vms }: VmHostState): VmHostStat
  */
 export function planAnnouncement(context: VmContext, facts: VmFacts): void {
   if (!facts.unannounced || facts.instance?.state !== "running" || !facts.open.network) return;
-  if (orderStep(context, `announce:${facts.vm}`, { kind: "announce-copy", vm: facts.vm }))
+  if (orderStep(context, `announce:${facts.vm}`, { kind: "announce-instance", vm: facts.vm }))
     facts.unannounced = false;
 }

@@ -79,7 +79,7 @@ export function applyInstancesSeen(
   for (const facts of sortedValues(state.vms)) {
     const { vm } = facts;
     // Only a source that runs is seen as migrating, so it was resumed just before libvirt began.
-    const isSending = state.operations[instanceKey(vm)]?.step.kind === "migrate-copy";
+    const isSending = state.operations[instanceKey(vm)]?.step.kind === "migrate-instance";
     if (isSending && seen.get(vm)?.state === "migrating") setMigratesPaused(facts, false);
     // The outcome of an operation in flight on this instance is more reliable than the inspection.
     if (state.operations[instanceKey(vm)] !== undefined) continue;

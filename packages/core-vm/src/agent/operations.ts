@@ -44,7 +44,7 @@ interface OutgoingMigration {
   target: PlacementName;
 }
 
-/** A migration that an earlier incarnation began. `completed` promises what a successful `migrate-copy` does. */
+/** A migration that an earlier incarnation began. `completed` promises what a successful `migrate-instance` does. */
 export interface InheritedMigration extends OutgoingMigration {
   result: "running" | "completed" | "failed";
 }
@@ -79,30 +79,30 @@ export type VmStep =
   | ({ kind: "fence-storage"; vm: VmId; record: VmRecord } & StorageFence)
   /** Writes all records of this host, atomically and durably. */
   | ({ kind: "save-records" } & VmInventory)
-  | { kind: "start-copy"; vm: VmId; record: VmRecord }
-  | { kind: "pause-copy"; vm: VmId; reason: Reason }
+  | { kind: "start-instance"; vm: VmId; record: VmRecord }
+  | { kind: "pause-instance"; vm: VmId; reason: Reason }
   /**
    * `pausesAgain` is for a guest that was paused on the source of its migration. It cannot simply be left paused: QEMU takes
    * the disks over only when the guest runs, and before version 10 it aborts in a further migration without them.
    */
-  | { kind: "resume-copy"; vm: VmId; pausesAgain?: true }
+  | { kind: "resume-instance"; vm: VmId; pausesAgain?: true }
   /**
    * Also succeeds if there is no instance. With `isGone` only its files are left, and libvirt need not be asked. With
    * `hasMoved`, libvirt is ending it after a live migration.
    */
-  | { kind: "destroy-copy"; vm: VmId; reason: Reason; isGone?: true; hasMoved?: true }
+  | { kind: "destroy-instance"; vm: VmId; reason: Reason; isGone?: true; hasMoved?: true }
   /** Asks the guest once to shut down. It may complete long before the guest has, and succeeds if there is no instance. */
-  | { kind: "shutdown-copy"; vm: VmId }
+  | { kind: "shutdown-instance"; vm: VmId }
   /** Completes when a paused target is waiting for the migration. */
-  | { kind: "receive-copy"; vm: VmId; record: VmRecord; from: NodeId }
+  | { kind: "receive-instance"; vm: VmId; record: VmRecord; from: NodeId }
   /**
    * On success the target is complete, and the source can never run or write again, although its process may still be
    * exiting. On failure the source keeps running.
    */
-  | ({ kind: "migrate-copy"; bandwidthMibPerS?: number | undefined } & OutgoingMigration)
+  | ({ kind: "migrate-instance"; bandwidthMibPerS?: number | undefined } & OutgoingMigration)
   | { kind: "cancel-migration"; vm: VmId }
   /** Sends a frame from each of the VM's MAC addresses, so that the switches learn its port. */
-  | { kind: "announce-copy"; vm: VmId }
+  | { kind: "announce-instance"; vm: VmId }
   /** Probes the guest once. If that fails and `checksBackup` is set, it also looks for a stalled storage and a backup. */
   | { kind: "probe-guest"; vm: VmId; probe: Probe; checksBackup: boolean }
   | { kind: "check-backup"; vm: VmId }

@@ -215,6 +215,6 @@ function isSafelyRetained(context: VmContext, facts: VmFacts): boolean {
  */
 function isPauseBlocked(context: VmContext, facts: VmFacts): boolean {
   const isRunning = facts.instance?.state === "running";
-  if (isRunning && hasFailed(context.state, instanceKey(facts.vm), "pause-copy")) return true;
+  if (isRunning && hasFailed(context.state, instanceKey(facts.vm), "pause-instance")) return true;
   return isBlockedByGate(context, facts);
 }

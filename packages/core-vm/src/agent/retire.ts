@@ -27,7 +27,7 @@ export function resetStorage(context: VmContext, facts: VmFacts): void {
  */
 function mayKeepIdle(state: VmHostState, facts: VmFacts): boolean {
   const isAtRest = ["running", "paused", "incoming-complete"].includes(facts.instance?.state ?? "");
-  return isAtRest && !hasStep(state, facts) && !hasFailed(state, instanceKey(facts.vm), "pause-copy");
+  return isAtRest && !hasStep(state, facts) && !hasFailed(state, instanceKey(facts.vm), "pause-instance");
 }
 
 /**
@@ -56,7 +56,7 @@ export function retire(context: VmContext, facts: VmFacts, why: string): void {
     const aside = hasNamesake ? ". The other domain of that name is left alone" : "";
     const reason = reasonToDestroy(facts, why + aside);
     orderInterruption(context, instanceKey(facts.vm), {
-      kind: "destroy-copy",
+      kind: "destroy-instance",
       vm: facts.vm,
       reason,
       ...gone,
@@ -71,9 +71,9 @@ export function retire(context: VmContext, facts: VmFacts, why: string): void {
   facts.wasOut = false;
   if (facts.record?.released !== null) facts.movedTo = null;
   // Nothing repeats these steps now, so their failures are no longer a problem.
-  for (const kind of ["pause-copy", "resume-copy"] as const)
+  for (const kind of ["pause-instance", "resume-instance"] as const)
     clearFailure(context.state, instanceKey(facts.vm), kind);
-  clearFailure(context.state, instanceKey(facts.vm), "migrate-copy");
+  clearFailure(context.state, instanceKey(facts.vm), "migrate-instance");
   clearFailure(context.state, `reboot:${facts.vm}`, "reboot-in-place");
 }
 

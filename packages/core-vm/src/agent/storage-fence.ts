@@ -49,7 +49,8 @@ function mayWrite(state: VmHostState, { vm, instance, destroyed }: VmFacts): boo
   if (instance === null || destroyed) return false;
   // libvirt may carry out a resume long after the request was given up.
   const key = instanceKey(vm);
-  if (state.operations[key]?.step.kind === "resume-copy" || hasFailed(state, key, "resume-copy")) return true;
+  if (state.operations[key]?.step.kind === "resume-instance" || hasFailed(state, key, "resume-instance"))
+    return true;
   if (instance.state === "paused") return instance.held === true && instance.pausedBy === undefined;
   return !["incoming", "incoming-complete", "moved-out"].includes(instance.state);
 }

@@ -31,7 +31,7 @@ export function resume(context: VmContext, facts: VmFacts): void {
   if (!facts.open.storage) return;
   const isArrival = facts.instance?.state === "incoming-complete";
   const again = isArrival && record.migratesPaused === true && { pausesAgain: true as const };
-  orderStep(context, instanceKey(facts.vm), { kind: "resume-copy", vm: facts.vm, ...again });
+  orderStep(context, instanceKey(facts.vm), { kind: "resume-instance", vm: facts.vm, ...again });
 }
 
 /** The first resume is immediate. A VM that keeps pausing is resumed with exponential back-off. */
@@ -96,5 +96,5 @@ function suspend(context: VmContext, facts: VmFacts, reason: Reason): void {
   setSuspended(facts, true);
   const isStored = facts.saved?.suspended === true || hasFailed(context.state, "records", "save-records");
   if (isStored)
-    orderInterruption(context, instanceKey(facts.vm), { kind: "pause-copy", vm: facts.vm, reason });
+    orderInterruption(context, instanceKey(facts.vm), { kind: "pause-instance", vm: facts.vm, reason });
 }

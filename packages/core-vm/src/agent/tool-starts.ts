@@ -1,6 +1,6 @@
 /**
  * A start by another libvirt tool, which waits in the start guard (ADR 77). It gets no right of its own: the VM is placed
- * as for any start, and the step `start-copy` lets libvirt continue.
+ * as for any start, and the step `start-instance` lets libvirt continue.
  */
 import { quotedForShell, type VmId } from "@quorate/contracts";
 import { samePlacement } from "../placement.ts";

@@ -14,7 +14,7 @@ import { isOutsideHosts } from "../planner/capacity.ts";
 import { backupOf, drainWaitsForBackup } from "./backup-waits.ts";
 import { whyNotOptional } from "./balance/optional-moves.ts";
 import { hasFailedCopy, lacksCopy } from "./disk-copies.ts";
-import { disksInUse } from "./disk-holds.ts";
+import { disksInUse } from "./start-blockers/disks.ts";
 import { whyNotMigratable } from "./migration-blockers.ts";
 import { endDrainPause, isDrainPaused } from "./migration-cancel.ts";
 import { restartHint, unlikeHosts, whyUnlike } from "./migration-cpu.ts";

@@ -2,7 +2,7 @@
 import { comparePlacements, type NodeId, type VmId, type VmOrder, type VmRecord } from "@quorate/contracts";
 import { lastRunIn } from "../last-run.ts";
 import { isGivenUp, samePlacement, wantsInstance } from "../placement.ts";
-import { recordToOrder } from "./desired-holds.ts";
+import { recordToOrder } from "./start-blockers/records.ts";
 import { hasArrived, instanceAt, isSameInstance, isSpent, newestRecord, recordAt } from "./queries.ts";
 import { entryNamed } from "./readiness.ts";
 import { isShutdownHeld } from "./start-order.ts";

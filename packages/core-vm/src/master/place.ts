@@ -9,7 +9,7 @@ import {
   unmanagedMemoryMib,
 } from "@quorate/contracts";
 import { hostBeforeBoot, waitsForBoot } from "./cold-start.ts";
-import { waitsForDesired } from "./desired-holds.ts";
+import { waitsForDesired } from "./start-blockers/records.ts";
 import { lacksCopy, whyNoCopy } from "./disk-copies.ts";
 import {
   disksInUse,
@@ -17,7 +17,7 @@ import {
   waitsForDisk,
   waitsForReading,
   waitsForUnreadDisks,
-} from "./disk-holds.ts";
+} from "./start-blockers/disks.ts";
 import { hugepagesOf, lacksOf, planWithFallback, withoutLacks } from "./requirements.ts";
 import { lastRunIn } from "../last-run.ts";
 import { limitMib } from "../planner/memory.ts";

@@ -6,7 +6,7 @@ import {
   type PlacementName,
   type VmId,
 } from "@quorate/contracts";
-import { isDesiredRead, waitsForDesired } from "./desired-holds.ts";
+import { isDesiredRead, waitsForDesired } from "./start-blockers/records.ts";
 import { isHostAwaited, waitForHost } from "./relocate-after.ts";
 import type { VmEntry, RelocatorContext } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";

@@ -6,7 +6,7 @@ import {
   type VmId,
 } from "@quorate/contracts";
 import { hasUnprotected, unprotectedOn } from "./unprotected-marks.ts";
-import { isDesiredRead, waitsForDesired } from "./desired-holds.ts";
+import { isDesiredRead, waitsForDesired } from "./start-blockers/records.ts";
 import { awaitedHosts, waitForHost } from "./relocate-after.ts";
 import { block, type RelocatorContext } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";

@@ -135,7 +135,7 @@ export class RecordsCache {
     return report !== undefined && report.features?.includes("cluster-records") !== true;
   }
 
-  /** If so, `desired` has an older entry of the VM or none. */
+  /** True if this version cannot parse the VM's newest entry. `desired` then has an older entry of the VM, or none. */
   isUnreadable(vm: VmId): boolean {
     return this.#unreadable.has(VM_PREFIX + vm);
   }

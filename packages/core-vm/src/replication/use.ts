@@ -25,7 +25,7 @@ export interface UseSources {
 
 /** An instance of the VM to which a replication belongs. */
 export interface InstanceOfCopy {
-  /** Its use, provided that it was started with the replication. */
+  /** How the instance uses its replicated disks. This applies only if it was started with the replication. */
   readonly use: ReturnType<typeof diskUseOf>;
   /** The replications in the definition with which it was started. */
   readonly opened: readonly string[];

@@ -55,9 +55,9 @@ export class Attachments {
 
   /** No instance with the disk begins or continues to run while another one can write to it. */
   checkOrder(host: Host, step: VmStep): void {
-    if (step.kind !== "start-copy" && step.kind !== "resume-copy") return;
+    if (step.kind !== "start-instance" && step.kind !== "resume-instance") return;
     const execution = host.copies.get(step.vm)?.execution ?? 0;
-    if (step.kind === "start-copy" ? step.vm !== DISK_OWNER : !this.#hasDisk(step.vm, execution)) return;
+    if (step.kind === "start-instance" ? step.vm !== DISK_OWNER : !this.#hasDisk(step.vm, execution)) return;
     const { hosts, oracle, violations } = this.#world;
     for (const other of hosts) {
       const managed = [...other.copies].flatMap(([vm, instance]) =>

@@ -16,7 +16,7 @@ function afterFailure(change: Partial<VmRecord>): string {
 /** Returns a host that has been ordered to start the VM, and has not finished that. */
 function starting(before: Partial<VmRecord>): HostBench {
   const bench = new HostBench();
-  bench.held.add("start-copy");
+  bench.held.add("start-instance");
   bench.run(1_200_000);
   const ordered = { ...recordAt(EARLIER), ...before };
   bench.assign([{ kind: "run", vm: "a", placement: OURS, record: ordered, waitUs: 0 }]);
@@ -25,7 +25,7 @@ function starting(before: Partial<VmRecord>): HostBench {
 }
 
 const examines = ({ steps }: HostBench) =>
-  steps.some(({ step }) => step.kind === "start-copy" && step.record.mayBeStale === true);
+  steps.some(({ step }) => step.kind === "start-instance" && step.record.mayBeStale === true);
 const savedOf = ({ state }: HostBench) => state.vms["a"]?.saved;
 
 export const CASES: Record<string, () => boolean> = {
@@ -62,7 +62,7 @@ export const CASES: Record<string, () => boolean> = {
   },
   "a choice holds for one start, and a failed start does not use it up": () => {
     const [failed, started] = [starting({ chosenImages: ["/a"] }), starting({ chosenImages: ["/a"] })];
-    failed.failing.add("start-copy");
+    failed.failing.add("start-instance");
     for (const bench of [failed, started]) {
       bench.held.clear();
       bench.run(TOKEN_US);

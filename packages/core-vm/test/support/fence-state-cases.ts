@@ -4,10 +4,10 @@ import { HostBench, OURS, recordAt, run, running } from "./host-bench.ts";
 
 const stateOf = (bench: HostBench) => fenceStatesOf(bench.state, bench.nowUs)?.get("a");
 
-function runsWhileHanging(step: "pause-copy" | "reset-storage"): boolean {
+function runsWhileHanging(step: "pause-instance" | "reset-storage"): boolean {
   const bench = running();
   bench.held.add(step);
-  bench.copies = [{ vm: "a", state: step === "pause-copy" ? "running" : "paused" }];
+  bench.copies = [{ vm: "a", state: step === "pause-instance" ? "running" : "paused" }];
   bench.run(1_500_000, "none");
   bench.copies = [{ vm: "a", state: "paused" }];
   bench.input({ kind: "changed" });
@@ -29,11 +29,11 @@ export const CASES: Record<string, () => boolean> = {
     bench.nowUs += 2_000_000;
     return before === "owned" && stateOf(bench) === "running";
   },
-  "a VM runs for as long as its pause hangs": () => runsWhileHanging("pause-copy"),
+  "a VM runs for as long as its pause hangs": () => runsWhileHanging("pause-instance"),
   "a VM runs for as long as the reset of its storage hangs": () => runsWhileHanging("reset-storage"),
   "a VM runs if its pause has failed, even if libvirt calls it paused": () => {
     const bench = running();
-    bench.failing.add("pause-copy");
+    bench.failing.add("pause-instance");
     bench.run(1_500_000, "none");
     bench.copies = [{ vm: "a", state: "paused" }];
     bench.input({ kind: "changed" });

@@ -47,13 +47,13 @@ export class Guests {
 
   checkOrder(host: Host, step: VmStep): void {
     const { violations } = this.#world;
-    if (step.kind === "shutdown-copy") {
+    if (step.kind === "shutdown-instance") {
       const guest = this.#on(host, step.vm);
       this.restarts += 1;
       if (guest?.isHung === false) violations.push(`the healthy guest ${step.vm} is restarted`);
       if (guest?.isBackedUp === true) violations.push(`${step.vm} is restarted during its backup`);
     }
-    if (step.kind !== "start-copy" || !this.checksOrder) return;
+    if (step.kind !== "start-instance" || !this.checksOrder) return;
     const after = this.#rules.find(({ vm }) => vm === step.vm)?.after ?? [];
     for (const needed of after.filter((vm) => !this.isReady(vm)))
       violations.push(`${step.vm} starts before ${needed} is ready`);
@@ -66,7 +66,7 @@ export class Guests {
   /** Follows a step that was carried out, and returns its outcome. */
   follow(host: Host, step: VmStep, outcome: VmOutcome): VmOutcome {
     const { nowUs } = this.#world;
-    if (step.kind === "start-copy" && outcome.kind === "done") {
+    if (step.kind === "start-instance" && outcome.kind === "done") {
       const guest = {
         readyAtUs: nowUs + this.#world.random() * BOOT_MOST_US,
         isHung: false,

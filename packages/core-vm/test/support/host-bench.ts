@@ -165,14 +165,14 @@ export class HostBench {
         return { kind: "clock-set", failure: this.clockFailure };
       case "arm-watchdog":
         return { kind: "armed", timeoutUs: step.timeoutUs, isOnTime: true };
-      case "start-copy":
-      case "resume-copy":
+      case "start-instance":
+      case "resume-instance":
         this.copies = [...this.#others(step.vm), { vm: step.vm, state: "running" }];
         return { kind: "done" };
-      case "pause-copy":
+      case "pause-instance":
         this.copies = [...this.#others(step.vm), { vm: step.vm, state: "paused", held: true }];
         return { kind: "done" };
-      case "destroy-copy":
+      case "destroy-instance":
         if (step.isGone !== true) this.copies = this.#others(step.vm);
         return { kind: "done" };
       default:

@@ -9,10 +9,11 @@ import type { WorldView } from "./world-view.ts";
  * ordered.
  */
 export function evaluateOrder(world: WorldView, host: Host, step: VmStep): void {
-  if (step.kind !== "start-copy" && step.kind !== "resume-copy" && step.kind !== "receive-copy") return;
+  if (step.kind !== "start-instance" && step.kind !== "resume-instance" && step.kind !== "receive-instance")
+    return;
   const { vm } = step;
-  if (step.kind === "start-copy") world.counts.starts += 1;
-  if (step.kind === "resume-copy") world.counts.resumes += 1;
+  if (step.kind === "start-instance") world.counts.starts += 1;
+  if (step.kind === "resume-instance") world.counts.resumes += 1;
   world.trace(`  ${host.node} ${step.kind} ${vm}`);
   const nodeState = world.oracle.stateOf(host.node);
   if (
@@ -26,9 +27,9 @@ export function evaluateOrder(world: WorldView, host: Host, step: VmStep): void 
     if (other === host || !other.copies.has(vm)) continue;
     // An expired lease fences only gated VMs.
     if (world.oracle.isFenced(other.node) && !world.ungated.has(vm)) continue;
-    if (step.kind === "receive-copy" && step.from === other.node) continue;
+    if (step.kind === "receive-instance" && step.from === other.node) continue;
     const state = other.copies.get(vm)?.state ?? "";
-    if (step.kind === "resume-copy" && (state === "incoming" || state === "incoming-complete")) continue;
+    if (step.kind === "resume-instance" && (state === "incoming" || state === "incoming-complete")) continue;
     // The source of a completed migration can never run again.
     if (state === "moved-out") continue;
     // A host that lost power and rebooted has no instances.

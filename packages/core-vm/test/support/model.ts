@@ -129,30 +129,30 @@ export function execute(
     case "save-records":
       host.disk = step.records;
       return { kind: "done" };
-    case "start-copy":
+    case "start-instance":
       if (instance !== undefined) return failed("EXISTS");
       if (host.storageGone || openGate(host, step.vm, nowUs)?.storage !== true) return failed("STORAGE_GONE");
       disks.set(step.vm, (disks.get(step.vm) ?? 0) + 1);
       host.copies.set(step.vm, { state: "running", execution: disks.get(step.vm) ?? 0 });
       return { kind: "done" };
-    case "pause-copy":
+    case "pause-instance":
       if (instance?.state !== "running") return failed("NOT_RUNNING");
       instance.state = "paused";
 
       return { kind: "done" };
-    case "resume-copy":
+    case "resume-instance":
       if (instance?.state === "running") return { kind: "done" };
       if (instance === undefined || (instance.state !== "paused" && instance.state !== "incoming-complete"))
         return failed("NOT_PAUSED");
       instance.state = "running";
       return { kind: "done" };
-    case "destroy-copy":
+    case "destroy-instance":
       host.copies.delete(step.vm);
       return { kind: "done" };
-    case "shutdown-copy":
+    case "shutdown-instance":
       host.copies.delete(step.vm);
       return { kind: "done" };
-    case "receive-copy":
+    case "receive-instance":
       // The target's instance appears only when the source begins to send.
       return instance === undefined ? { kind: "done" } : failed("EXISTS");
     case "cancel-migration": {
@@ -163,7 +163,7 @@ export function execute(
     case "join-storage":
       return { kind: "joined", blocked: [], failures: [] };
     case "fence-storage":
-    case "announce-copy":
+    case "announce-instance":
     case "set-clock":
     case "reboot-in-place":
       return { kind: "done" };
@@ -171,7 +171,7 @@ export function execute(
       return { kind: "backup-seen", sign: null };
     case "probe-guest":
       return { kind: "probed", failure: null };
-    case "migrate-copy":
+    case "migrate-instance":
       return failed("NOT_HERE");
     case "adopt-watchdog": {
       const running = host.watchdog;

@@ -40,7 +40,7 @@ export class Snapshots {
   }
 
   checkStart(host: Host, step: VmStep): void {
-    if (step.kind !== "start-copy") return;
+    if (step.kind !== "start-instance") return;
     const at = this.#files.get(step.vm);
     const from = step.record.snapshot ?? null;
     if (at === undefined ? from === null : at === host.node && from === fileOf(step.vm)) return;

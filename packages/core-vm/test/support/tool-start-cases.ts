@@ -80,7 +80,7 @@ export const CASES: Record<string, () => boolean> = {
     bench.run(1_200_000);
     bench.assign([{ kind: "run", vm: "a", placement: OURS, record: before, waitUs: 0 }]);
     bench.run(300_000);
-    const [start, ...others] = bench.done.filter((step) => step.kind === "start-copy");
+    const [start, ...others] = bench.done.filter((step) => step.kind === "start-instance");
     return others.length === 0 && start?.record.wanted === "stopped" && start.record.onlyByTool === true;
   },
   "the VM is placed on its host or nowhere": () =>

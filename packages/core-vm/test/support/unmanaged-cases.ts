@@ -26,7 +26,7 @@ function ordered(orders: VmOrder[], domain: SeenInstance, bench = new HostBench(
 }
 
 function isUntouched({ done }: HostBench): boolean {
-  return done.every((step) => !/-copy$|^cancel-migration$/.test(step.kind) || "isGone" in step);
+  return done.every((step) => !/-instance$|^cancel-migration$/.test(step.kind) || "isGone" in step);
 }
 
 function reported({ reports }: HostBench): string {
@@ -75,7 +75,7 @@ export const CASES: Record<string, () => boolean> = {
     isUntouched(ordered([{ ...DESTROY, forget: true }], SAME)),
   "a second instance whose order is withdrawn is unmanaged again": () => {
     const bench = new HostBench();
-    bench.failing.add("destroy-copy");
+    bench.failing.add("destroy-instance");
     ordered([DESTROY], SAME, bench).assign([]);
     bench.done = [];
     see(bench, { ...SAME, state: "moved-out" }).run(5_000_000);

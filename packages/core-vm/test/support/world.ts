@@ -466,11 +466,11 @@ export class VmWorld {
         if (host.incarnation === incarnation) this.at(20_000, carryOut);
         return;
       }
-      if (step.kind === "migrate-copy") return this.#migrate(host, step.vm, step.to, answer);
+      if (step.kind === "migrate-instance") return this.#migrate(host, step.vm, step.to, answer);
       const failing = this.random() < this.failShare;
       const { nowUs, disks } = this;
       const outcome = failing ? failed("TOOL_FAILED") : execute(host, step, { nowUs, issuedAtUs, disks });
-      if (step.kind === "pause-copy" && outcome.kind === "done") this.counts.suspends += 1;
+      if (step.kind === "pause-instance" && outcome.kind === "done") this.counts.suspends += 1;
       answer(this.guests?.follow(host, step, outcome) ?? outcome);
     };
     this.at(delayUs, carryOut);

@@ -22,7 +22,7 @@ export function observed(domain: DomainProcess, state: VmState = PLAIN_STATES[do
   };
 }
 
-/** It also makes libvirt forget the arrival of those that run. */
+/** Reads the jobs of these domains. It also clears libvirt's finished migration job on the running ones. */
 type JobQuery = (domains: readonly DomainProcess[]) => Promise<Map<string, DomainJobs>>;
 
 /**

@@ -22,7 +22,7 @@ import { RealVmSockets } from "../vm-gate/vm-sockets.ts";
 const ADDRESS_TABLES = TABLES.map((family) => `${family} quorate`);
 const STORAGE_TABLE = "inet quorate_machines";
 const VM_TABLES = [STORAGE_TABLE, "bridge quorate_machines", "netdev quorate_machines"];
-/** A supervisor that was killed leaves it. */
+/** This table remains after the supervisor is killed. */
 const PORTS_TABLE = "inet quorate_ports";
 /** The socket of a killed process has no user, so it does not match, and stays gated. */
 const PASS_OTHER_USERS = `meta skuid != ${VM_USER_FIRST}-${VM_USER_LAST} accept`;

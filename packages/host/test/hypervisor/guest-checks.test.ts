@@ -10,7 +10,7 @@ const SILENT = new Error("Gast-Agent antwortet nicht");
 it.each([
   ["answers", "1700000000", null, true, false],
   ["is frozen", REFUSED, '{"return":"frozen"}', true, true],
-  ["is frozen, and words that anew", new Error("not now"), '{"return":"frozen"}', true, true],
+  ["is frozen and returns an unknown error text", new Error("not now"), '{"return":"frozen"}', true, true],
   ["may not tell the time", REFUSED, '{"return":"thawed"}', true, false],
   ["may tell neither", REFUSED, REFUSED, true, false],
   ["hangs", SILENT, SILENT, false, false],

@@ -22,10 +22,14 @@ const HARMLESS: ReadonlySet<VmStep["kind"]> = new Set([
   "fence-storage",
   "check-backup",
   "probe-guest",
-  "announce-copy",
+  "announce-instance",
 ]);
 /** A released process keeps its placement, so it is still resumed after a disk error, for example. */
-const INTERRUPTING: ReadonlySet<VmStep["kind"]> = new Set(["destroy-copy", "shutdown-copy", "migrate-copy"]);
+const INTERRUPTING: ReadonlySet<VmStep["kind"]> = new Set([
+  "destroy-instance",
+  "shutdown-instance",
+  "migrate-instance",
+]);
 
 /**
  * Checks INV-3, INV-4, INV-7 and INV-10 for VMs. It observes kernels, hypervisors and leases rather than trusting the state of
@@ -139,21 +143,21 @@ export class VmChecker {
   noteStep(host: Host, step: VmStep, known: { adopted: { term: number }; atUs: number }): void {
     if (step.kind === "renew-gates" && known.atUs < host.nodeGates.openedAtUs)
       for (const { vm, endless } of step.open) if (endless !== true) this.checkStillOpen(host, vm);
-    if (step.kind !== "start-copy" && step.kind !== "resume-copy") return;
+    if (step.kind !== "start-instance" && step.kind !== "resume-instance") return;
     this.world.countFault(`vm-${step.kind}`);
     const { checker } = this.world;
     const what = `node ${host.id}: ${step.kind} ${step.vm}`;
     if (
-      step.kind === "start-copy" &&
+      step.kind === "start-instance" &&
       step.record.hold !== undefined &&
       step.record.started?.hold === undefined
     )
       checker.violate("INV-9", `${what} boots the guest, although its disks are held`);
-    if (step.kind === "start-copy") this.checkSettled(host, step.vm);
+    if (step.kind === "start-instance") this.checkSettled(host, step.vm);
     if (!host.nodeGates.open) checker.violate("INV-7", `${what} without a lease`);
     const leasedForUs = host.nowUs() - host.nodeGates.openedAtUs;
     if (
-      step.kind === "resume-copy" &&
+      step.kind === "resume-instance" &&
       host.vmKernel?.hasRunOnSince(step.vm, host.localUs() - leasedForUs) === true
     )
       return;
@@ -196,7 +200,7 @@ export class VmChecker {
       checker.violate("INV-10", `node ${id}: ${kind} changes the unmanaged domain ${vm}`);
     // Fencing closes the gate first.
     const isServing = kernel?.instances.get(vm)?.state === "running" && kernel.isOpen(vm, "storage");
-    if (kind === "destroy-copy" && isServing && this.world.shutdownGraceUs === null)
+    if (kind === "destroy-instance" && isServing && this.world.shutdownGraceUs === null)
       checker.violate("INV-10", `node ${id}: ${vm} is forced off, although nobody has asked for that`);
     const process = commandChecker?.recordOf(vm)?.handedBack?.process ?? null;
     if (process !== null && process === kernel?.processOf(vm) && INTERRUPTING.has(kind))

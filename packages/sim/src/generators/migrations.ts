@@ -9,8 +9,8 @@ const ROUND_TOKENS = 10;
 const AT = 2.5;
 const MOVE_US = 1_100_000;
 const PREPARED_US = 150_000;
-const SOURCE_STEPS = ["shut-gates", "save-records", "destroy-copy"];
-const TARGET_STEPS = ["save-records", "resume-copy"];
+const SOURCE_STEPS = ["shut-gates", "save-records", "destroy-instance"];
+const TARGET_STEPS = ["save-records", "resume-instance"];
 
 type Roles = { source: NodeId; target: NodeId; during: () => number };
 

@@ -3,7 +3,7 @@ import { defaultSeed, edit, guards, seedsOf } from "./mutation.ts";
 const LEADING = "packages/core-config/src/records/leading.ts";
 const STEP = "packages/core-config/src/records/step.ts";
 const DESIRED = "packages/core-vm/src/desired.ts";
-const HOLDS = "packages/core-vm/src/master/desired-holds.ts";
+const RECORD_BLOCKERS = "packages/core-vm/src/master/start-blockers/records.ts";
 const RECORDS = "packages/core-vm/src/records";
 const LIVE_OLD_HOST = "|| !this.#hasLiveOldHost()";
 
@@ -67,7 +67,7 @@ export const COMMAND_GUARDS = guards({
   },
   "master-reads-records-first": {
     rule: "A master starts no VM before it has read the records in its term.",
-    edits: edit(HOLDS, "state.cluster.desired.term >= masterState.term", "true"),
+    edits: edit(RECORD_BLOCKERS, "state.cluster.desired.term >= masterState.term", "true"),
     attempts: DEAD_OWNER,
     settled: "No seed is known to reach it. `core-vm/test/desired.test.ts` fails without the guard.",
   },
@@ -120,12 +120,12 @@ export const COMMAND_GUARDS = guards({
   },
   "successor-waits": {
     rule: "A VM with the disk of a forgotten one starts only when that is fenced or gone.",
-    edits: edit(HOLDS, "if (node === undefined) continue;", "continue;"),
+    edits: edit(RECORD_BLOCKERS, "if (node === undefined) continue;", "continue;"),
     attempts: SUCCESSOR,
   },
   "replaced-vm-is-destroyed": {
     rule: "A forgotten VM whose disk another has is destroyed, and not resumed for a shutdown.",
-    edits: edit(HOLDS, "if (entry !== undefined) dropOwner(context, entry);", ""),
+    edits: edit(RECORD_BLOCKERS, "if (entry !== undefined) dropOwner(context, entry);", ""),
     attempts: SUCCESSOR,
   },
   "replaced-vm-is-remembered": {

@@ -1,7 +1,7 @@
 import { edit, guards, seedsOf } from "./mutation.ts";
 
 const DESIRED = "packages/core-vm/src/desired.ts";
-const HOLDS = "packages/core-vm/src/master/desired-holds.ts";
+const RECORD_BLOCKERS = "packages/core-vm/src/master/start-blockers/records.ts";
 const OWNER = "packages/core-vm/src/records/owner.ts";
 
 const CASES = [seedsOf("record-cases", 22)];
@@ -110,7 +110,7 @@ export const OWNER_GUARDS = guards({
   "order-counts-its-commands": {
     rule: "An order says how many commands its record has, so that it does not outrank a later one.",
     edits: edit(
-      HOLDS,
+      RECORD_BLOCKERS,
       "return { ...record, applied: lacksCommands(record, entry) ? lastDone : entry.serial };",
       "return record;",
     ),
@@ -118,22 +118,22 @@ export const OWNER_GUARDS = guards({
   },
   "order-counts-no-command-yet": {
     rule: "It says so also for a VM without an entry.",
-    edits: edit(HOLDS, "desired.term > 0 && isKnown", "false"),
+    edits: edit(RECORD_BLOCKERS, "desired.term > 0 && isKnown", "false"),
     attempts: CASES,
   },
   "order-retains-older-changes": {
     rule: "An older version's record that outranks the entry counts as having its commands.",
-    edits: edit(HOLDS, "lacksCommands(record, entry) ? lastDone : entry.serial", "0"),
+    edits: edit(RECORD_BLOCKERS, "lacksCommands(record, entry) ? lastDone : entry.serial", "0"),
     attempts: CASES,
   },
   "order-claims-no-missing-command": {
     rule: "An order does not count a command that its record lacks.",
-    edits: edit(HOLDS, "lacksCommands(record, entry) ? lastDone : entry.serial", "entry.serial"),
+    edits: edit(RECORD_BLOCKERS, "lacksCommands(record, entry) ? lastDone : entry.serial", "entry.serial"),
     attempts: CASES,
   },
   "order-counts-nothing-unread": {
     rule: "Beside an older host, an order for a VM without a known entry has no count.",
-    edits: edit(HOLDS, "desired.term > 0 && isKnown", "desired.term > 0"),
+    edits: edit(RECORD_BLOCKERS, "desired.term > 0 && isKnown", "desired.term > 0"),
     attempts: CASES,
   },
 });

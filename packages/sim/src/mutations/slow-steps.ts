@@ -20,7 +20,7 @@ function blocksReadmission(kind: string) {
 export const SLOW_STEP_GUARDS = guards({
   "slow-start-is-no-obstacle": {
     rule: "A host on which a VM is starting is readmitted, and its other VMs keep their memory.",
-    edits: blocksReadmission("start-copy"),
+    edits: blocksReadmission("start-instance"),
     breaks: "liveness",
     attempts: [seedsOf("nfs-slow-start", 10)],
   },
@@ -41,7 +41,7 @@ export const SLOW_STEP_GUARDS = guards({
   },
   "blocked-resume-is-no-obstacle": {
     rule: "A host whose resume waits for the closed gate is readmitted.",
-    edits: blocksReadmission("resume-copy"),
+    edits: blocksReadmission("resume-instance"),
     breaks: "liveness",
     attempts: [seedsOf("nfs-slow-mixed", 40)],
     settled:
@@ -49,7 +49,7 @@ export const SLOW_STEP_GUARDS = guards({
   },
   "blocked-mount-is-aborted": {
     rule: "The target of an aborted live migration does not wait for a mount behind the closed gate.",
-    edits: edit(BLOCKED, '"migrate-copy", "receive-copy"]', '"migrate-copy"]'),
+    edits: edit(BLOCKED, '"migrate-instance", "receive-instance"]', '"migrate-instance"]'),
     breaks: "liveness",
     attempts: [seedsOf("nfs-slow-mount", 10)],
   },
@@ -108,7 +108,7 @@ export const SLOW_STEP_GUARDS = guards({
   },
   "failed-pause-ends-with-its-instance": {
     rule: "A failed pause or resume is forgotten when its instance is gone.",
-    edits: edit(`${AGENT}/retire.ts`, '["pause-copy", "resume-copy"] as const', "[]"),
+    edits: edit(`${AGENT}/retire.ts`, '["pause-instance", "resume-instance"] as const', "[]"),
     breaks: "any",
     attempts: [seedsOf("nfs-return", 20)],
     settled:

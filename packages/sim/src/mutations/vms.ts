@@ -414,7 +414,7 @@ export const VM_GUARDS = guards({
     rule: "A VM is not started while another VM has one of its writable disks open.",
     edits: [
       {
-        file: "packages/core-vm/src/master/disk-holds.ts",
+        file: "packages/core-vm/src/master/start-blockers/disks.ts",
         find: "if (holder === undefined) return false;",
         replace: "if (holder !== null) return false;",
       },

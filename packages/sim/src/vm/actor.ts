@@ -210,7 +210,7 @@ export class VmActor {
         if (onlyByTool === true) this.world.commandChecker?.noteToolStop(vm);
     const isFirstListing = this.loop.host.instancesSeenAtUs === null;
     const take = (outcome: VmOutcome) => {
-      if (step.kind === "start-copy" && this.domains !== null)
+      if (step.kind === "start-instance" && this.domains !== null)
         this.loop.toHost({ kind: "tool-done", vm: step.vm });
       if (outcome.kind !== "copies-seen") return answer(outcome);
       for (const vm of Object.keys(outcome.ends ?? {}))
@@ -220,7 +220,7 @@ export class VmActor {
     };
     const execute = () =>
       executeVmStep(this.actuator, this.hypervisor, step, isFirstListing, this.actuator.asInput(take));
-    if (step.kind !== "start-copy" || this.domains === null) return execute();
+    if (step.kind !== "start-instance" || this.domains === null) return execute();
     if (step.record.started?.hold === undefined) return this.toolStarts.whenDecided(step.record, execute);
     this.domains.prepareHold(step.vm, (isReady) => (isReady ? execute() : answer(failed("MACHINE_BUSY"))));
   }

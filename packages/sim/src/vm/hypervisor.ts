@@ -51,7 +51,7 @@ export class Hypervisor {
     const instance = kernel.instances.get(vm);
     this.checkTarget(step);
     switch (step.kind) {
-      case "start-copy": {
+      case "start-instance": {
         const { storage } = this.world;
         const start = kernel.starts.get(vm);
         kernel.starts.delete(vm);
@@ -80,20 +80,20 @@ export class Hypervisor {
         else startGuestWrites(host, kernel, vm);
         return { kind: "done" };
       }
-      case "receive-copy":
+      case "receive-instance":
         // The target instance is created only when the source begins to send.
         if (instance !== undefined) return failed("EXISTS");
         if (this.isOnNfs(vm) && (host.storageGone !== null || !kernel.isOpen(vm, "storage")))
           return failed("STORAGE_GONE");
         this.mount(vm);
         return { kind: "done" };
-      case "pause-copy":
+      case "pause-instance":
         if (instance?.state !== "running") return failed("NOT_RUNNING");
         instance.state = "paused";
         // The command of a hold is killed instead.
         if (instance.hold !== undefined) instance.execution = null;
         return { kind: "done" };
-      case "resume-copy":
+      case "resume-instance":
         if (instance !== undefined) Object.assign(instance, { hasDiskError: false, hasLatePause: false });
         // As with the real driver, resuming a running instance succeeds.
         if (instance?.state === "running") return { kind: "done" };
@@ -108,7 +108,7 @@ export class Hypervisor {
           resumeByOthers(this.world, host, kernel, vm);
         }
         return { kind: "done" };
-      case "destroy-copy":
+      case "destroy-instance":
         kernel.end(vm, "destroyed");
         return { kind: "done" };
       default:

@@ -11,7 +11,7 @@ const ANSWER_MAX_US = 100_000;
 const TEARDOWN_MAX_US = 600_000;
 const POLL_US = 20_000;
 
-type Step = VmStep & { kind: "migrate-copy" };
+type Step = VmStep & { kind: "migrate-instance" };
 
 export function migrate(
   actuator: LoopProcess,

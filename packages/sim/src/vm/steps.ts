@@ -32,7 +32,7 @@ export function executeVmStep(
   const { kernel } = hypervisor;
   const random = host.random("machines");
   const command = (act: () => VmOutcome) => actuator.sendCommand(incarnation, step.kind, act, answer);
-  if (step.kind === "destroy-copy" && (step.isGone === true || hasReleasedEnded(host, step.vm)))
+  if (step.kind === "destroy-instance" && (step.isGone === true || hasReleasedEnded(host, step.vm)))
     return command(() => DONE);
   hypervisor.checkTarget(step);
   switch (step.kind) {
@@ -63,41 +63,41 @@ export function executeVmStep(
           answer(DONE);
         });
       });
-    case "shutdown-copy":
+    case "shutdown-instance":
       return askToShutDown(actuator, kernel, step, answer);
-    case "start-copy":
+    case "start-instance":
       return start(actuator, hypervisor, step, answer);
-    case "migrate-copy":
+    case "migrate-instance":
       return migrate(actuator, hypervisor, step, answer);
-    case "receive-copy":
-    case "pause-copy":
-    case "resume-copy":
-    case "destroy-copy": {
-      if (step.kind === "receive-copy" && hypervisor.isOnNfs(step.vm))
+    case "receive-instance":
+    case "pause-instance":
+    case "resume-instance":
+    case "destroy-instance": {
+      if (step.kind === "receive-instance" && hypervisor.isOnNfs(step.vm))
         return mountForArrival(actuator, hypervisor, step, answer);
       const { boot } = host;
       const finish: Answer = (outcome) => {
         if (host.boot === boot) kernel.pending -= 1;
         if (actuator.incarnation !== incarnation) return;
-        if (step.kind === "resume-copy" && outcome.kind === "done") kernel.pausedByUs.delete(step.vm);
+        if (step.kind === "resume-instance" && outcome.kind === "done") kernel.pausedByUs.delete(step.vm);
         answer(outcome);
       };
       // libvirt completes the command even if the actuator dies. Only the answer depends on this incarnation.
       return actuator.performIfAlive(incarnation, step.kind, () => {
-        if (step.kind === "pause-copy") kernel.pausedByUs.add(step.vm);
-        const arrival = step.kind === "destroy-copy" ? kernel.arrivals.get(step.vm) : undefined;
+        if (step.kind === "pause-instance") kernel.pausedByUs.add(step.vm);
+        const arrival = step.kind === "destroy-instance" ? kernel.arrivals.get(step.vm) : undefined;
         if (arrival !== undefined) arrival.isAborted = true;
         kernel.pending += 1;
         const fromUs = host.nowUs() + host.commandUs();
         const end = (): void => {
           if (!host.up || host.boot !== boot) return;
           if (kernel.hooked.has(step.vm)) return host.world.after(POLL_US, end);
-          if (step.kind === "destroy-copy" && kernel.instances.get(step.vm)?.isConfirmed === true)
+          if (step.kind === "destroy-instance" && kernel.instances.get(step.vm)?.isConfirmed === true)
             return host.world.after(POLL_US, end);
-          const drains = step.kind === "pause-copy" || step.kind === "resume-copy";
+          const drains = step.kind === "pause-instance" || step.kind === "resume-instance";
           if (!drains || !kernel.cannotDrain(step.vm)) return finish(hypervisor.execute(step));
           if (host.nowUs() < fromUs + LIBVIRT_TIMEOUT_US) return host.world.after(POLL_US, end);
-          if (step.kind === "pause-copy") hypervisor.pauseLate(step.vm);
+          if (step.kind === "pause-instance") hypervisor.pauseLate(step.vm);
           finish(failed("TIMEOUT"));
         };
         host.world.at(fromUs + random.between(LIBVIRT_MIN_US, LIBVIRT_MAX_US), end);
@@ -109,7 +109,7 @@ export function executeVmStep(
         if (migration !== null && migration !== undefined) migration.cancelled = true;
         return DONE;
       });
-    case "announce-copy":
+    case "announce-instance":
       // The simulated network has no learning switches, so the announcement has no effect.
       return host.world.after(0, () => actuator.incarnation === incarnation && answer(DONE));
     case "probe-guest":
@@ -138,7 +138,7 @@ export function executeVmStep(
 function start(
   actuator: LoopProcess,
   hypervisor: Hypervisor,
-  step: VmStep & { kind: "start-copy" },
+  step: VmStep & { kind: "start-instance" },
   answer: Answer,
 ): void {
   const { host, incarnation } = actuator;

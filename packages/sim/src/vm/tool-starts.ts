@@ -17,7 +17,7 @@ const POLL_MS = 20;
 
 type RequestStart = (vm: string, onlyByTool: boolean, ended: (answer: Answer) => void) => void;
 
-/** The actuator's side of the start guard, as in services/failover-actuator. The step `start-copy` lets a start go on. */
+/** The actuator's side of the start guard, as in services/failover-actuator. The step `start-instance` lets a start go on. */
 export class ToolStarts {
   private readonly process: LoopProcess;
   private readonly loop: VmsLoop;

@@ -21,7 +21,7 @@ type Answer = (outcome: VmOutcome) => void;
 export function askToShutDown(
   actuator: LoopProcess,
   kernel: VmKernel,
-  { vm }: VmStep & { kind: "shutdown-copy" },
+  { vm }: VmStep & { kind: "shutdown-instance" },
   answer: Answer,
 ): void {
   const { host, incarnation } = actuator;
@@ -40,14 +40,14 @@ export function askToShutDown(
     else host.inThisBoot(host.random("machines").between(SHUTDOWN_MIN_US, SHUTDOWN_MAX_US), poll);
     return { kind: "done" };
   };
-  actuator.sendCommand(incarnation, "shutdown-copy", ask, answer);
+  actuator.sendCommand(incarnation, "shutdown-instance", ask, answer);
 }
 
 /** Mounts the export for the target of a live migration. Behind a closed gate, that lasts until a timeout or an abort. */
 export function mountForArrival(
   actuator: LoopProcess,
   hypervisor: Hypervisor,
-  step: VmStep & { kind: "receive-copy" },
+  step: VmStep & { kind: "receive-instance" },
   answer: Answer,
 ): void {
   const { host, incarnation } = actuator;

@@ -88,7 +88,7 @@ export async function executeVmStep(step: VmStep, deps: VmDeps): Promise<VmOutco
     return await perform(step, deps);
   } catch (error) {
     if (!(error instanceof QuorateError)) deps.unexpected(step, error);
-    return step.kind === "migrate-copy" || step.kind === "receive-copy"
+    return step.kind === "migrate-instance" || step.kind === "receive-instance"
       ? moveFailure(error, deps.nodeId())
       : stepFailure(error);
   }
@@ -163,10 +163,10 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
     case "save-records":
       await store.writeRecords(step);
       return DONE;
-    case "start-copy":
-    case "receive-copy":
+    case "start-instance":
+    case "receive-instance":
       return await start(step, deps);
-    case "pause-copy":
+    case "pause-instance":
       try {
         deps.pauses.add(step.vm);
       } catch (error) {
@@ -175,7 +175,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       }
       await hypervisor.pause(step.vm);
       return DONE;
-    case "resume-copy":
+    case "resume-instance":
       // The guest's memory exists only here, so it resumes even if hooking fails. Its record then marks it as not
       // gated.
       await ruleset
@@ -190,20 +190,20 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       await resume(step.vm, deps);
       if (step.pausesAgain === true) await hypervisor.pause(step.vm);
       return DONE;
-    case "destroy-copy":
+    case "destroy-instance":
       await destroy(step, deps);
       return DONE;
-    case "shutdown-copy":
+    case "shutdown-instance":
       await hypervisor.askToShutDown(step.vm);
       return DONE;
-    case "migrate-copy":
+    case "migrate-instance":
       await deps.domains().prepareMigration(step.vm);
       await deps.migrations.send(step);
       return DONE;
     case "cancel-migration":
       await deps.migrations.cancel(step.vm);
       return DONE;
-    case "announce-copy":
+    case "announce-instance":
       await hypervisor.announce(step.vm);
       return DONE;
     case "probe-guest":
@@ -259,7 +259,7 @@ async function keepsIdle(step: VmStep & { kind: "reset-storage" }, hypervisor: H
 }
 
 async function destroy(
-  { vm, isGone, hasMoved }: VmStep & { kind: "destroy-copy" },
+  { vm, isGone, hasMoved }: VmStep & { kind: "destroy-instance" },
   deps: VmDeps,
 ): Promise<void> {
   // libvirt opens each image as it ends the source, and would hang in a mount that is left behind the closed gate.
@@ -275,10 +275,10 @@ async function performOnHold(
   { kind, vm }: VmStep & { vm: string },
   { holds, storage }: VmDeps,
 ): Promise<boolean> {
-  if (kind === "pause-copy") await holds.pause(vm);
-  if (kind === "resume-copy") holds.resume(vm);
-  if (kind === "destroy-copy") await Promise.all([holds.destroy(vm), storage.abort(vm)]);
-  return kind === "pause-copy" || kind === "resume-copy";
+  if (kind === "pause-instance") await holds.pause(vm);
+  if (kind === "resume-instance") holds.resume(vm);
+  if (kind === "destroy-instance") await Promise.all([holds.destroy(vm), storage.abort(vm)]);
+  return kind === "pause-instance" || kind === "resume-instance";
 }
 
 /** A guest that libvirt-guests has shut down with its host looks like one that has shut itself down. */
@@ -326,7 +326,7 @@ async function renew(step: VmStep & { kind: "renew-gates" }, deps: VmDeps): Prom
 }
 
 async function start(
-  step: VmStep & { kind: "start-copy" | "receive-copy" },
+  step: VmStep & { kind: "start-instance" | "receive-instance" },
   deps: VmDeps,
 ): Promise<VmOutcome> {
   deps.migrations.forget(step.vm);
@@ -335,7 +335,7 @@ async function start(
   await addToRuleset(step.record, deps);
   await deps.ruleset.load();
   const { resources } = deps.hypervisor;
-  if (step.kind === "receive-copy") {
+  if (step.kind === "receive-instance") {
     const runs = deps.definitions.peek(step.record.started?.definition ?? step.record.definition);
     if (runs !== undefined) deps.hypervisor.claim(runs.parsed);
     if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);

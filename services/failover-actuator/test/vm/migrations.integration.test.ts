@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { Migrations, type MigrationsOptions } from "../../src/vm/migration/migrations.ts";
 
 const [HERE, THERE, BACK] = [1, 2, 3].map((number) => ({ term: 1, number })) as [Name, Name, Name];
-const STEP = { kind: "migrate-copy", vm: "vm1", placement: HERE, to: 8, target: THERE } as const;
+const STEP = { kind: "migrate-instance", vm: "vm1", placement: HERE, to: 8, target: THERE } as const;
 const ON_CEPH = "<source protocol='rbd' name='vms/vm1'/>";
 type Name = { term: number; number: number };
 

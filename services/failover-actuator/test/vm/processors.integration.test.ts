@@ -71,7 +71,7 @@ describe("a host compares processors itself, whatever the master has ordered", (
     for (const [xml, peer, isSent] of [...newer, ...older]) {
       const { migrations, there } = await hostWith(xml, peer);
       const sent = await isAccepted(
-        migrations.send({ kind: "migrate-copy", vm: "vm1", to: 8, placement, target: placement }),
+        migrations.send({ kind: "migrate-instance", vm: "vm1", to: 8, placement, target: placement }),
       );
       expect([sent, there.guests.has("vm1")], JSON.stringify(peer)).toEqual([isSent, isSent]);
     }

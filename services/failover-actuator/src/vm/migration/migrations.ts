@@ -45,7 +45,7 @@ export interface MigrationsOptions {
 
 const POLL_MS = 1000;
 
-type MigrateStep = VmStep & { kind: "migrate-copy" };
+type MigrateStep = VmStep & { kind: "migrate-instance" };
 
 /** Carries out this host's part of live migrations. */
 export class Migrations {

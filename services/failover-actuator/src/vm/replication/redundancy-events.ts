@@ -3,7 +3,7 @@ import type { FailoverEvent } from "@quorate/core-failover";
 
 const CODE = "SECOND_COPY_MISSING";
 
-/** Publishes that a VM has only this host's copy, and that this has ended. */
+/** Publishes an event when a VM loses or regains the second copy of its disks. */
 export class RedundancyEvents {
   readonly #publish: (event: FailoverEvent) => void;
   readonly #degraded = new Set<string>();

@@ -70,7 +70,7 @@ export function createLoopParts(
     extensions: options.drivers.extensions,
     executeStep: async (step) => {
       const outcome = await executeVmStep(step, stepDeps);
-      if (step.kind === "start-copy") later().offers.starts.onStart(outcome.kind !== "failed");
+      if (step.kind === "start-instance") later().offers.starts.onStart(outcome.kind !== "failed");
       return outcome;
     },
     completeReport: reportCompleter(context.runDir, areRecordsLost, host, later),

@@ -1,11 +1,11 @@
 /** The cases in which the cluster's records keep the master from starting or resuming a VM (ADR 51). */
-import { desiredOf, isOfPredecessor, lacksCommands } from "../desired.ts";
-import { block, type RelocatorContext } from "./state.ts";
-import { possibleHolders, newestRecord } from "./queries.ts";
-import { isGivenUp } from "../placement.ts";
+import { desiredOf, isOfPredecessor, lacksCommands } from "../../desired.ts";
+import { block, type RelocatorContext } from "../state.ts";
+import { possibleHolders, newestRecord } from "../queries.ts";
+import { isGivenUp } from "../../placement.ts";
 import { comparePlacements, type VmId, type VmRecord } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
-import { dropOwner } from "./vm-state.ts";
+import { dropOwner } from "../vm-state.ts";
 
 /**
  * Whether the cluster's records have been read in this term. Until then the master may lack a command that its

@@ -1,12 +1,12 @@
 /** Keeps a VM from being started while another one has one of its disks open (ADR 67). */
 import type { VmId } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
-import { remedyOf, useText } from "./disk-conflicts.ts";
-import { imagesOf, type OpenOverlap, openOverlapsOf, overlapsOf, unreadUsers } from "./open-disks.ts";
-import { instanceAt, isSameInstance, managedVms, newestRecord, settledAtUs } from "./queries.ts";
-import { block, type RelocatorContext, type VmLack } from "./state.ts";
-import type { StoredRecord } from "../cluster/cluster-vms.ts";
-import { dropOwner } from "./vm-state.ts";
+import { remedyOf, useText } from "../disk-conflicts.ts";
+import { imagesOf, type OpenOverlap, openOverlapsOf, overlapsOf, unreadUsers } from "../open-disks.ts";
+import { instanceAt, isSameInstance, managedVms, newestRecord, settledAtUs } from "../queries.ts";
+import { block, type RelocatorContext, type VmLack } from "../state.ts";
+import type { StoredRecord } from "../../cluster/cluster-vms.ts";
+import { dropOwner } from "../vm-state.ts";
 
 /** Reading the disks of a new definition or domain normally takes milliseconds, and a few seconds for thousands. */
 const READ_US = 3_000_000;
