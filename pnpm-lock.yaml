@@ -22,9 +22,6 @@ catalogs:
       specifier: ^4.7.4
       version: 4.7.4
 
-overrides:
-  node-linux-*:optional: '-'
-
 importers:
 
   .:

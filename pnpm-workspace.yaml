@@ -9,6 +9,3 @@ catalog:
   "@xmldom/xmldom": ^0.9.12
 allowBuilds:
   esbuild: false
-# For `npm install -g` alone: a checkout has its Node in .toolchain.
-overrides:
-  "node-linux-*:optional": "-"

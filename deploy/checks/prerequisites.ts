@@ -1,6 +1,6 @@
 // Sets up what the chosen checks need, and finds the checks that cannot run on this computer.
-import { setup } from "../setup/setup.mjs";
-import { SetupStop } from "../setup/steps/report.mjs";
+import { setup } from "../setup/setup.ts";
+import { SetupStop } from "../setup/steps/report.ts";
 import type { Failure } from "./summary.ts";
 import type { Check, Prerequisite } from "./table.ts";
 

@@ -1,7 +1,7 @@
 // Runs the checks outside CI one test file at a time, and stores each result at once, so that a later run continues.
 import { existsSync, globSync } from "node:fs";
 import { join } from "node:path";
-import { stdoutOf } from "../setup/steps/process.mjs";
+import { stdoutOf } from "../setup/steps/process.ts";
 import { appendResult, readResults, resultTable, stateOf } from "./file-results.ts";
 import type { Preparation } from "./prerequisites.ts";
 import type { ReleaseRequest } from "./request.ts";

@@ -6,7 +6,7 @@ export const SUITES = ["quick", "standard", "system"] as const;
 
 /**
  * What a check needs besides Node and the workspace's dependencies. "programs" are the Debian packages that the product
- * and the lab call; the others, except "root", are options of `setup` in deploy/setup/setup.mjs.
+ * and the lab call; the others, except "root", are options of `setup` in deploy/setup/setup.ts.
  */
 export type Prerequisite =
   | "root"

@@ -12,7 +12,7 @@ COPY . .
 ARG BUNDLE=
 # The image gets only the bundles, their launchers, Node and nats-server, with their notices and SBOM. The build's tools
 # and caches are removed in the same step, because Docker would otherwise copy all of them into a layer.
-RUN node deploy/setup/setup.mjs --build \
+RUN node deploy/setup/setup.ts --build \
  && node deploy/package/image.ts /out $BUNDLE \
  && rm -rf node_modules .toolchain /root/.cache /root/.local /root/.npm
 

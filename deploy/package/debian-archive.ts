@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { basename, join } from "node:path";
-import { sources } from "../setup/steps/debian-trees.mjs";
+import { sources } from "../setup/steps/apt-mirrors.ts";
 import type { Architecture } from "./elf.ts";
 
 const KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg";

@@ -1,18 +1,14 @@
 #!/bin/sh
 # Copies a node's programs into DIRECTORY: the bundles, the launchers, and the NODE binary that runs them. The Debian
 # package and the container image are both built from the result.
-# Usage: deploy/package/programs.sh DIRECTORY [NODE]    (after npm run setup; DIRECTORY must not exist)
+# Usage: deploy/package/programs.sh DIRECTORY NODE    (after npm run setup; DIRECTORY must not exist)
 set -eu
 root=$(dirname "$(readlink -f "$0")")/../..
-target=${1:?usage: programs.sh DIRECTORY [NODE]}
-node=${2:-$root/.toolchain/node_modules/.bin/node}
+target=${1:?usage: programs.sh DIRECTORY NODE}
+node=${2:?usage: programs.sh DIRECTORY NODE}
 if [ -e "$target" ]; then
   echo "programs.sh: $target is there already: remove it, or name another directory." >&2
   exit 1
-fi
-if [ ! -x "$node" ]; then
-  # The toolchain has no Node when the system's is recent enough.
-  node=$(command -v node)
 fi
 mkdir -p "$target/deploy/setup" "$target/packages/cli"
 cp -L "$node" "$target/node"

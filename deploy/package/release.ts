@@ -1,6 +1,6 @@
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { headCommit } from "../setup/steps/version.mjs";
+import { headCommit } from "../setup/steps/version.ts";
 
 export interface Release {
   /** The version of the bundles, exactly as `quorate --version` prints it. */

@@ -25,7 +25,7 @@ import {
   disableNewBootLinks,
   hasQuietInstallLeftovers,
   recoverQuietInstall,
-} from "../steps/quiet-install.mjs";
+} from "../steps/quiet-install.ts";
 
 let systemRoot = "";
 let policy = "";
@@ -63,7 +63,7 @@ function expectNoRemains(): void {
 }
 
 function inAnotherProcess(body: string): number | null {
-  const module = join(import.meta.dirname, "../steps/quiet-install.mjs");
+  const module = join(import.meta.dirname, "../steps/quiet-install.ts");
   const script = `import { beginQuietInstall } from ${JSON.stringify(module)};
 const undo = beginQuietInstall(${JSON.stringify(systemRoot)});
 ${body}`;

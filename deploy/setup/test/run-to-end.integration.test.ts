@@ -1,6 +1,6 @@
 // Ctrl-C must stop the lab once and let it clean up, regardless of which processes send the signal and how often.
 import { type ChildProcessByStdio, spawn, spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from "node:fs";
+import { mkdtempDisposableSync, readFileSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { createInterface, type Interface } from "node:readline";
@@ -8,7 +8,7 @@ import type { Readable } from "node:stream";
 import { afterEach, describe, expect, test } from "vitest";
 
 const root = dirname(dirname(dirname(import.meta.dirname)));
-const module = join(root, "deploy/setup/steps/run-to-end.mjs");
+const module = join(root, "deploy/setup/steps/run-to-end.ts");
 
 /**
  * This program prints its pid and then each signal. It exits 200 ms after the first signal, as if it were cleaning up.
@@ -78,18 +78,25 @@ describe("runToEnd", () => {
 });
 
 describe("launch", () => {
-  test("runs a file under a recent enough Node, and passes the name that it was called by", () => {
-    // If the set-up fetched no Node, the launcher must find the system's.
-    const isFetched = existsSync(join(root, ".toolchain/node_modules/.bin/node"));
-    const path = isFetched ? "/usr/bin:/bin" : `${dirname(process.execPath)}:/usr/bin:/bin`;
-    const end = spawnSync(
-      join(root, "deploy/setup/launch"),
-      ["deploy/setup/test/fixtures/show-launch.mjs", "corolistener", "-l", "a b"],
-      { encoding: "utf8", env: { ...process.env, PATH: path } },
-    );
-    const shown = JSON.parse(end.stdout) as { major: number; calledAs: string; args: string[] };
-    expect(shown).toMatchObject({ calledAs: "corolistener", args: ["-l", "a b"] });
-    expect(shown.major).toBeGreaterThanOrEqual(26);
+  test("passes the arguments and the name that it was called by", () => {
+    const args = ["deploy/setup/test/fixtures/show-launch.ts", "corolistener", "-l", "a b"];
+    const end = spawnSync(join(root, "deploy/setup/launch"), args, { encoding: "utf8" });
+    expect(JSON.parse(end.stdout)).toEqual({ calledAs: "corolistener", args: ["-l", "a b"] });
+  });
+
+  test.each([
+    ["packages/cli/bin/quorate", "echo v25.9.0", "v25.9.0"],
+    ["packages/lab/bin/quorate-lab", "echo v8.17.0", "v8.17.0"],
+    ["deploy/setup/run-node", "exit 127", "no working Node"],
+  ])("%s refuses a Node that does `%s`", (program, script, found) => {
+    using directory = mkdtempDisposableSync(join(tmpdir(), "quorate-launch-"));
+    writeFileSync(join(directory.path, "node"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    const env = { PATH: `${directory.path}:/usr/bin:/bin` };
+    expect(spawnSync(join(root, program), ["--help"], { encoding: "utf8", env })).toMatchObject({
+      status: 1,
+      stdout: "",
+      stderr: `Quorate needs Node 26 or later, but PATH has ${found}.\n`,
+    });
   });
 
   test("the set-up links the CLI under all of its names", () => {
@@ -109,14 +116,10 @@ describe("launch", () => {
   });
 
   test("a link to the launcher under another name runs the same program", () => {
-    const directory = mkdtempSync(join(tmpdir(), "quorate-launch-"));
-    try {
-      symlinkSync(join(root, "packages/cli/bin/quorate"), join(directory, "corolistener"));
-      const version = readFileSync(join(root, "VERSION"), "utf8");
-      const end = spawnSync(join(directory, "corolistener"), ["--version"], { encoding: "utf8" });
-      expect(end.stdout + end.stderr).toContain(version);
-    } finally {
-      rmSync(directory, { recursive: true, force: true });
-    }
+    using directory = mkdtempDisposableSync(join(tmpdir(), "quorate-launch-"));
+    const link = join(directory.path, "corolistener");
+    symlinkSync(join(root, "packages/cli/bin/quorate"), link);
+    const end = spawnSync(link, ["--version"], { encoding: "utf8" });
+    expect(end.stdout + end.stderr).toContain(readFileSync(join(root, "VERSION"), "utf8"));
   });
 });

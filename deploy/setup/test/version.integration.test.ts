@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { build } from "rolldown";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { buildVersion } from "../steps/version.mjs";
+import { buildVersion } from "../steps/version.ts";
 
 const checkout = join(import.meta.dirname, "../../..");
 let root: string;

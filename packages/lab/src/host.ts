@@ -42,12 +42,9 @@ export function clockOffsetS(id: number, boot: number): number {
   return 1000 + ((id * 7919 + boot * 15_073) % 50_000);
 }
 
-/** The PATH on a host, with the toolchain's Node and the product's commands first. */
+/** The PATH on a host, with the product's commands first. */
 export function hostPath(root: string): string {
-  const directories = [".toolchain/node_modules/.bin", "node_modules/.bin"].map((directory) =>
-    join(root, directory),
-  );
-  return [...directories, process.env["PATH"]].join(delimiter);
+  return [join(root, "node_modules/.bin"), process.env["PATH"]].join(delimiter);
 }
 
 export type BootedHost = {

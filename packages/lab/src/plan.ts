@@ -52,7 +52,6 @@ export function quoratePlan(
   if (!existsSync(quorate)) {
     throw new QuorateError("TOOL_MISSING", `${quorate} is not there`, "Run: npm run setup");
   }
-  // The toolchain's path cannot be used, because the toolchain has no Node if the computer's own is suitable.
   const text = configuration ?? clusterConf(topology, serviceCommand(process.execPath));
   return {
     root,

@@ -34,7 +34,7 @@ const TYPED_LIMIT_MS = 300_000;
 export type DebianHostsPlan = {
   /** The checkout, whose set-up has built the Debian trees. The first host sees it at /root/quorate. */
   root: string;
-  /** A release of Debian, or Debian 12 with the further packages of a variant (deploy/setup/steps/debian-variants.mjs). */
+  /** A release of Debian, or Debian 12 with the further packages of a variant (deploy/setup/steps/debian-variants.ts). */
   suite?: "bookworm" | "trixie" | "ubuntu" | "el" | "pacemaker" | "nut";
   /** Hosts in addition to the manual's first cluster. They stay off until a test boots them. */
   later?: readonly BedNode[];

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, realpathSync } from "node:fs";
-import { join, relative } from "node:path";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Writable } from "node:stream";
 import { invariant, QuorateError } from "@quorate/contracts";
@@ -251,16 +251,12 @@ export class EmulatedHost extends ShellHost {
         ? ""
         : installImageDisk(dataDisk === undefined ? "/dev/vdb" : "/dev/vdc", imageDisk);
     const storage = this.#plan.storagePort?.addresses ?? [];
-    const node = relative(
-      this.#plan.root,
-      realpathSync(join(this.#plan.root, ".toolchain/node_modules/.bin/node")),
-    );
     return `echo ${name} > /etc/hostname
 printf '127.0.0.1 localhost\\n${address} ${name}\\n' > /etc/hosts
 echo InitiatorName=iqn.2026-01.com.example:${name} > /etc/iscsi/initiatorname.iscsi
 echo 'checkout ${CHECKOUT} 9p ro,trans=virtio,msize=512000,cache=mmap 0 0' >> /etc/fstab
 mount ${CHECKOUT}
-ln -s ${CHECKOUT}/${node} /usr/local/bin/node
+ln -s ${CHECKOUT}/.toolchain/bundled-node /usr/local/bin/node
 ${NO_REAL_TIME}
 cat > /etc/network/interfaces.d/vmbr0 <<END
 auto vmbr0

@@ -8,7 +8,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync, realpathSync } from "node:fs";
-import { join, relative } from "node:path";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { type Duplex, PassThrough, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
@@ -53,8 +53,8 @@ export class UserModeHost extends ShellHost {
   readonly id: number;
   readonly name: string;
   readonly address: string;
-  /** The path of the project's Node on this host. */
-  readonly node: string;
+  /** The path of Node on this host. */
+  readonly node = join(CHECKOUT, ".toolchain/bundled-node");
   readonly #root: string;
   readonly #plan: UserModePlan;
   readonly #resources: DebianBedResources;
@@ -68,7 +68,6 @@ export class UserModeHost extends ShellHost {
     super();
     [this.id, this.name, this.address] = [id, `node-${id}`, `172.31.223.${id}`];
     [this.#root, this.#plan, this.#resources] = [root, plan, resources];
-    this.node = join(CHECKOUT, relative(root, realpathSync(join(root, ".toolchain/node_modules/.bin/node"))));
   }
 
   /** The most recent output of the kernel, across boots. */

@@ -1,14 +1,15 @@
 // Finds missing Debian packages and installs them without starting or enabling any service.
 import { readFileSync } from "node:fs";
-import { stdoutOf, lastLines, runQuietly, withLock } from "./process.mjs";
+import type { DebianPackage } from "./debian-packages.ts";
+import { endingSignals, stdoutOf, lastLines, runQuietly, withLock } from "./process.ts";
 import {
   beginQuietInstall,
   bootLinks,
   disableNewBootLinks,
   hasQuietInstallLeftovers,
   recoverQuietInstall,
-} from "./quiet-install.mjs";
-import { SetupStop, log } from "./report.mjs";
+} from "./quiet-install.ts";
+import { SetupStop, log } from "./report.ts";
 
 const aptOptions = [
   "-y",
@@ -21,7 +22,7 @@ const aptOptions = [
   "Dpkg::Use-Pty=0",
 ];
 
-function aptEnvironment() {
+function aptEnvironment(): NodeJS.ProcessEnv {
   // needrestart would otherwise restart services that are already running.
   return {
     ...process.env,
@@ -31,19 +32,15 @@ function aptEnvironment() {
   };
 }
 
-/**
- * Throws a SetupStop unless the system is Debian 12 or later, or derived from Debian.
- * @param {string} [file]
- */
-export function checkDebian(file = "/etc/os-release") {
+/** Throws a SetupStop unless the system is Debian 12 or later, or derived from Debian. */
+function checkDebian(): void {
   let text = "";
   try {
-    text = readFileSync(file, "utf8");
+    text = readFileSync("/etc/os-release", "utf8");
   } catch {
     // An empty text is refused below.
   }
-  /** @param {string} key */
-  const value = (key) => new RegExp(`^${key}="?([^"\\n]*)"?$`, "m").exec(text)?.[1] ?? "";
+  const value = (key: string) => new RegExp(`^${key}="?([^"\\n]*)"?$`, "m").exec(text)?.[1] ?? "";
   const family = [value("ID"), ...value("ID_LIKE").split(" ")];
   if (!family.includes("debian")) {
     throw new SetupStop(
@@ -60,13 +57,8 @@ export function checkDebian(file = "/etc/os-release") {
   }
 }
 
-/** @typedef {{ name: string, why: string }} DebianPackage */
-
-/**
- * Returns the packages that dpkg does not report as installed.
- * @param {readonly DebianPackage[]} packages
- */
-export function missingPackages(packages) {
+/** Returns the packages that dpkg does not report as installed. */
+function missingPackages(packages: readonly DebianPackage[]): DebianPackage[] {
   const names = packages.map((entry) => entry.name);
   // dpkg-query fails if any name is unknown to it, but still prints the packages that it knows.
   const answer = stdoutOf("sh", [
@@ -76,7 +68,7 @@ export function missingPackages(packages) {
     "sh",
     ...names,
   ]);
-  const installed = new Set();
+  const installed = new Set<string | undefined>();
   for (const line of (answer ?? "").split("\n")) {
     const [name, status] = line.split(" ");
     if (status === "installed") {
@@ -89,9 +81,9 @@ export function missingPackages(packages) {
 /**
  * Lists and installs the missing packages. If that needs root and the user is not root, it throws a SetupStop with the
  * command to run.
- * @param {readonly DebianPackage[]} packages
  */
-export async function ensureDebianPackages(packages) {
+export async function ensureDebianPackages(packages: readonly DebianPackage[]): Promise<void> {
+  checkDebian();
   const missing = missingPackages(packages);
   if (missing.length === 0) {
     if (process.getuid?.() === 0 && hasQuietInstallLeftovers()) {
@@ -116,11 +108,8 @@ export async function ensureDebianPackages(packages) {
   await withSystemLock(() => installPackages(missing));
 }
 
-/**
- * Serialises package installations across all checkouts on this computer.
- * @param {() => Promise<unknown>} work
- */
-async function withSystemLock(work) {
+/** Serialises package installations across all checkouts on this computer. */
+async function withSystemLock(work: () => Promise<unknown>): Promise<void> {
   await withLock(
     "/run/lock/quorate-setup.lock",
     () => log("waiting for another set-up on this computer"),
@@ -128,8 +117,7 @@ async function withSystemLock(work) {
   );
 }
 
-/** @param {readonly DebianPackage[]} packages */
-async function installPackages(packages) {
+async function installPackages(packages: readonly DebianPackage[]): Promise<void> {
   let interrupted = false;
   const onSignal = () => {
     if (!interrupted) {
@@ -137,8 +125,7 @@ async function installPackages(packages) {
       log("interrupted: the package installation is brought to its end first");
     }
   };
-  const signals = ["SIGINT", "SIGTERM", "SIGHUP"];
-  for (const signal of signals) {
+  for (const signal of endingSignals) {
     process.on(signal, onSignal);
   }
   const linksBefore = bootLinks();
@@ -151,7 +138,7 @@ async function installPackages(packages) {
     if (disabled.length > 0) {
       log(`left disabled, as they were not here before: ${disabled.join(", ")}`);
     }
-    for (const signal of signals) {
+    for (const signal of endingSignals) {
       process.off(signal, onSignal);
     }
   }
@@ -166,8 +153,7 @@ async function installPackages(packages) {
   }
 }
 
-/** @param {readonly string[]} names */
-async function aptInstall(names) {
+async function aptInstall(names: readonly string[]): Promise<void> {
   const env = aptEnvironment();
   const candidates = stdoutOf("apt-cache", ["policy", ...names], { ...env, LC_ALL: "C" }) ?? "";
   const known = candidates.split("\n").filter((line) => /^ {2}Candidate: (?!\(none\))/.test(line)).length;
@@ -196,8 +182,7 @@ async function aptInstall(names) {
   }
 }
 
-/** @param {NodeJS.ProcessEnv} env */
-export async function aptUpdate(env = aptEnvironment()) {
+export async function aptUpdate(env = aptEnvironment()): Promise<void> {
   log("apt-get update");
   const result = await runQuietly("apt-get", ["update", "-o", "DPkg::Lock::Timeout=120"], {
     env,

@@ -2,16 +2,13 @@
 // that would add a Prometheus server.
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { aptUpdate } from "./debian.mjs";
-import { stdoutOf } from "./process.mjs";
-import { log } from "./report.mjs";
-import { unpackPackage } from "./unpacked-package.mjs";
+import { aptUpdate } from "./debian.ts";
+import { stdoutOf } from "./process.ts";
+import { log } from "./report.ts";
+import { unpackPackage } from "./unpacked-package.ts";
 
-/**
- * Fetches .toolchain/promtool if it is missing.
- * @param {string} root the checkout
- */
-export async function ensurePromtool(root) {
+/** Fetches .toolchain/promtool if it is missing. */
+export async function ensurePromtool(root: string): Promise<void> {
   const target = join(root, ".toolchain/promtool");
   if (existsSync(target)) {
     return;

@@ -1,8 +1,12 @@
 // The single list of the Debian packages that Quorate, its lab and its tests use, each with its reason. The set-up
 // installs the missing ones, and the manual quotes the list.
 
-/** @type {readonly { name: string, why: string }[]} */
-export const debianPackages = [
+export interface DebianPackage {
+  readonly name: string;
+  readonly why: string;
+}
+
+export const debianPackages: readonly DebianPackage[] = [
   { name: "corosync", why: "`corosync -t` judges the configuration files that we write (never started)" },
   { name: "curl", why: "the lab reads the console's API with it" },
   { name: "iproute2", why: "addresses, bridges and namespaces (ip), sockets of a dead route (ss)" },
@@ -24,9 +28,8 @@ export const debianPackages = [
 /**
  * The additional packages for the lab's VMs, installed only on request. libvirt-daemon-system is left out because it
  * would add units and a network to this computer, and each lab host starts its own libvirtd.
- * @type {readonly { name: string, why: string }[]}
  */
-export const vmPackages = [
+export const vmPackages: readonly DebianPackage[] = [
   { name: "busybox-static", why: "what runs in the lab's guests before their server does" },
   { name: "libvirt-clients", why: "virsh: how a host's VMs are started, paused, moved and watched" },
   { name: "libvirt-daemon", why: "libvirtd: one in each lab host, none on this computer" },
@@ -55,11 +58,8 @@ const mmdebstrap = {
   why: "makes the Debian systems that the tests boot hosts from, or build the image of a container on",
 };
 
-/**
- * The packages for the container tests.
- * @type {readonly { name: string, why: string }[]}
- */
-export const containerPackages = [
+/** The packages for the container tests. */
+export const containerPackages: readonly DebianPackage[] = [
   { name: "docker-compose", why: "starts a node as deploy/compose says, on the hosts of a test" },
   { name: "docker.io", why: "Docker on these hosts; none runs on this computer" },
   {
@@ -70,57 +70,55 @@ export const containerPackages = [
 ];
 
 /** The packages for the test of UEFI variables and TPM state. */
-export const firmwarePackages = [
+export const firmwarePackages: readonly DebianPackage[] = [
   { name: "ovmf", why: "the UEFI firmware of a test's guest" },
   { name: "swtpm", why: "that guest's TPM" },
   { name: "swtpm-tools", why: "libvirt creates a TPM's first state with swtpm_setup" },
 ];
 
 /** The packages for the console's tests. */
-export const browserPackages = [{ name: "chromium", why: "opens the console's page as people do" }];
+export const browserPackages: readonly DebianPackage[] = [
+  { name: "chromium", why: "opens the console's page as people do" },
+];
 
-/**
- * The packages for the test against a real Ceph.
- * @type {readonly { name: string, why: string }[]}
- */
-export const cephPackages = [
+/** The packages for the test against a real Ceph. */
+export const cephPackages: readonly DebianPackage[] = [
   { name: "ceph-mon", why: "the lab's Ceph, which a test asks for" },
   { name: "ceph-osd", why: "the lab's Ceph, which a test asks for" },
   { name: "ceph-common", why: "makes images in it" },
 ];
 
 /** The packages for the check of shell scripts and Perl files. */
-export const scriptPackages = [
+export const scriptPackages: readonly DebianPackage[] = [
   { name: "perl", why: "has the modules that the lab's Perl files load" },
   { name: "shellcheck", why: "lints the shell scripts" },
 ];
 
 /** The tools that `npm run package` needs besides dpkg. */
-export const packagingPackages = [
+export const packagingPackages: readonly DebianPackage[] = [
   { name: "gpg", why: "signs the packages, if it is given a key" },
   { name: "gpg-agent", why: "holds that key for gpg" },
   { name: "lowdown", why: "turns the manual into pages for `man`" },
 ];
 
-export const rpmPackages = [{ name: "rpm", why: "rpmbuild packs the RPM" }];
+export const rpmPackages: readonly DebianPackage[] = [{ name: "rpm", why: "rpmbuild packs the RPM" }];
 
 /** The guests boot this package's kernel. It is fetched and unpacked next to the toolchain, not installed. */
 export const guestKernelPackage = "linux-image-cloud-amd64";
 
-/**
- * The packages for the tests that boot whole Debian hosts.
- * @type {readonly { name: string, why: string }[]}
- */
-export const hostPackages = [
+/** The packages for the tests that boot whole Debian hosts. */
+export const hostPackages: readonly DebianPackage[] = [
   mmdebstrap,
   { name: "openssh-client", why: "their keys, by which one host reaches the other" },
 ];
 
 /** The packages for the twin test, which runs on Debian 13 hosts. */
-export const twinPackages = [{ name: "gcc", why: "compiles the guest of the twin test" }];
+export const twinPackages: readonly DebianPackage[] = [
+  { name: "gcc", why: "compiles the guest of the twin test" },
+];
 
 /** The packages for the benchmark with twins. */
-export const databasePackages = [
+export const databasePackages: readonly DebianPackage[] = [
   { name: "e2fsprogs", why: "makes the guests' root file system" },
   { name: "postgresql-client", why: "psql: commits rows to the guests" },
 ];
@@ -132,7 +130,9 @@ export const databaseGuestPackages = [
 ];
 
 /** The packages for the test of deploy/ansible. */
-export const ansiblePackages = [{ name: "ansible-core", why: "runs the role against whole Debian hosts" }];
+export const ansiblePackages: readonly DebianPackage[] = [
+  { name: "ansible-core", why: "runs the role against whole Debian hosts" },
+];
 
 /** The packages that Debian's installer leaves on a host, including ifupdown and sshd. */
 const installed =
@@ -146,7 +146,6 @@ const virtualisation =
 /**
  * The Debian systems of the test hosts. `later` lists the packages that the manual or a test installs on them
  * afterwards, from apt's cache.
- * @type {readonly { suite: string, packages: readonly string[], later: readonly string[] }[]}
  */
 export const debianTrees = [
   {
@@ -168,7 +167,7 @@ export const debianTrees = [
 ];
 
 /** The packages for the tests that boot hosts with their own kernel under QEMU. */
-export const emulatedHostPackages = [
+export const emulatedHostPackages: readonly DebianPackage[] = [
   { name: "binutils", why: "assembles the boot sector that writes numbered blocks" },
   { name: "e2fsprogs", why: "makes the hosts' root file system" },
   { name: "gcc", why: "compiles the library that lets User-Mode Linux boot on CPUs with AMX" },

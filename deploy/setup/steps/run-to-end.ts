@@ -1,10 +1,9 @@
 // Runs a program in the foreground with this process's stdin, stdout and stderr, and forwards signals to it.
 import { spawn } from "node:child_process";
 import { constants } from "node:os";
-import { SetupStop } from "./report.mjs";
+import { SetupStop } from "./report.ts";
 
-/** @type {readonly NodeJS.Signals[]} */
-const forwarded = ["SIGINT", "SIGTERM", "SIGHUP", "SIGWINCH"];
+const forwarded = ["SIGINT", "SIGTERM", "SIGHUP", "SIGWINCH"] as const;
 
 /** A repeated signal within this time is dropped, because one Ctrl-C arrives from both the terminal and npm. */
 const repetitionMs = 500;
@@ -13,18 +12,14 @@ const repetitionMs = 500;
  * Runs a program until it exits and returns its exit code, or 128 plus the number of the signal that ended it. The
  * program has its own session, so it gets each signal exactly once, from this process, and cannot read keys from the
  * terminal. If this process is killed, the kernel sends the program SIGTERM (setpriv), so that it can still clean up.
- * @param {string} command
- * @param {readonly string[]} args
- * @param {NodeJS.ProcessEnv} [env]
- * @returns {Promise<number>}
  */
-export async function runToEnd(command, args, env = process.env) {
+export async function runToEnd(command: string, args: readonly string[], env = process.env): Promise<number> {
   const child = spawn("setpriv", ["--pdeathsig", "TERM", command, ...args], {
     env,
     stdio: "inherit",
     detached: true,
   });
-  const lastSentMs = new Map();
+  const lastSentMs = new Map<NodeJS.Signals, number>();
   for (const signal of forwarded) {
     process.on(signal, () => {
       const nowMs = performance.now();

@@ -18,13 +18,13 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { SetupStop } from "./report.mjs";
+import { SetupStop } from "./report.ts";
 
 const mark = "# Written by the Quorate set-up for the time of one package installation.";
 const policyText = `#!/bin/sh\n${mark}\n# Nothing is started, stopped or restarted. If you see this, run the set-up again: it restores.\nexit 101\n`;
 
-/** @param {string} root "/" outside of tests */
-function paths(root) {
+/** `root` is "/" outside of tests. */
+function paths(root: string) {
   return {
     policy: join(root, "usr/sbin/policy-rc.d"),
     saved: join(root, "usr/sbin/policy-rc.d.before-quorate"),
@@ -33,35 +33,27 @@ function paths(root) {
   };
 }
 
-/**
- * Uses lstat, so that a dangling symlink counts as existing.
- * @param {string} path
- */
-function isThere(path) {
+/** Uses lstat, so that a dangling symlink counts as existing. */
+function isThere(path: string): boolean {
   return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
 }
 
-/** @param {string} path */
-function isOurs(path) {
+function isOurs(path: string): boolean {
   const status = lstatSync(path, { throwIfNoEntry: false });
   return status !== undefined && status.isFile() && readFileSync(path, "utf8").includes(mark);
 }
 
-/**
- * Whether an interrupted set-up has left files behind, or a set-up is installing packages now.
- * @param {string} [root]
- */
-export function hasQuietInstallLeftovers(root = "/") {
+/** Whether an interrupted set-up has left files behind, or a set-up is installing packages now. */
+export function hasQuietInstallLeftovers(root = "/"): boolean {
   const { policy, saved, temporary, preset } = paths(root);
   return isThere(saved) || [policy, temporary, preset].some(isOurs);
 }
 
 /**
- * Undoes the changes that a killed set-up left behind. It must not be called while another set-up installs packages.
- * @param {string} [root]
- * @returns {boolean} whether anything was restored
+ * Undoes the changes that a killed set-up left behind, and returns whether there were any. It must not be called while
+ * another set-up installs packages.
  */
-export function recoverQuietInstall(root = "/") {
+export function recoverQuietInstall(root = "/"): boolean {
   const { policy, saved, temporary, preset } = paths(root);
   let restored = false;
   for (const leftover of [temporary, preset]) {
@@ -87,12 +79,8 @@ export function recoverQuietInstall(root = "/") {
   return restored;
 }
 
-/**
- * Prevents maintainer scripts from starting or enabling services.
- * @param {string} [root]
- * @returns {() => void} undoes the changes; may be called more than once
- */
-export function beginQuietInstall(root = "/") {
+/** Prevents maintainer scripts from starting or enabling services. The result undoes that, and may be called repeatedly. */
+export function beginQuietInstall(root = "/"): () => void {
   recoverQuietInstall(root);
   const { policy, saved, temporary, preset } = paths(root);
   mkdirSync(dirname(policy), { recursive: true });
@@ -125,12 +113,11 @@ export function beginQuietInstall(root = "/") {
 }
 
 /**
- * Lists every link that starts something at boot: systemd's wants, requires and aliases, and SysV init's start links.
- * @param {string} [root]
- * @returns {Map<string, string>} path of the link to its target
+ * Maps every link that starts something at boot to its target: systemd's wants, requires and aliases, and SysV init's
+ * start links.
  */
-export function bootLinks(root = "/") {
-  const links = new Map();
+export function bootLinks(root = "/"): Map<string, string> {
+  const links = new Map<string, string>();
   const systemd = join(root, "etc/systemd/system");
   const directories = [systemd];
   for (const entry of listDirectory(systemd)) {
@@ -153,8 +140,7 @@ export function bootLinks(root = "/") {
   return links;
 }
 
-/** @param {string} directory */
-function listDirectory(directory) {
+function listDirectory(directory: string) {
   try {
     return readdirSync(directory, { withFileTypes: true });
   } catch {
@@ -162,14 +148,9 @@ function listDirectory(directory) {
   }
 }
 
-/**
- * Disables the services that have been enabled since `before` was listed.
- * @param {Map<string, string>} before
- * @param {string} [root]
- * @returns {string[]} names of the services that were disabled
- */
-export function disableNewBootLinks(before, root = "/") {
-  const disabled = new Set();
+/** Disables the services that have been enabled since `before` was listed, and returns their names. */
+export function disableNewBootLinks(before: ReadonlyMap<string, string>, root = "/"): string[] {
+  const disabled = new Set<string>();
   for (const path of bootLinks(root).keys()) {
     if (before.has(path)) {
       continue;

@@ -1,25 +1,24 @@
 // Helpers to run other programs, and to hold a lock that the kernel releases if this process dies.
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { SetupStop } from "./report.mjs";
+import { SetupStop } from "./report.ts";
 
-const endingSignals = ["SIGINT", "SIGTERM", "SIGHUP"];
+export const endingSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
  * Runs a program until it exits, and returns its output instead of printing it. The program has its own session, so
  * Ctrl-C reaches only this process, which terminates the program and throws. With `uninterruptible`, the program is
  * left to finish and the caller handles signals.
- * @param {string} command
- * @param {readonly string[]} args
- * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, uninterruptible?: boolean }} [options]
- * @returns {Promise<{ exitCode: number, output: string }>}
  */
-export async function runQuietly(command, args, options = {}) {
+export async function runQuietly(
+  command: string,
+  args: readonly string[],
+  options: { cwd?: string; env?: NodeJS.ProcessEnv; uninterruptible?: boolean } = {},
+): Promise<{ exitCode: number; output: string }> {
   const { uninterruptible = false, ...spawnOptions } = options;
   const child = spawn(command, args, { ...spawnOptions, stdio: ["ignore", "pipe", "pipe"], detached: true });
   let output = "";
-  /** @param {string} chunk */
-  const keep = (chunk) => {
+  const keep = (chunk: string) => {
     output = (output + chunk).slice(-200_000);
   };
   child.stdout.setEncoding("utf8").on("data", keep);
@@ -37,7 +36,7 @@ export async function runQuietly(command, args, options = {}) {
     }
   }
   try {
-    const exitCode = await new Promise((resolve, reject) => {
+    const exitCode = await new Promise<number>((resolve, reject) => {
       child.on("error", (error) => reject(new SetupStop(`cannot run ${command}: ${error.message}`)));
       child.on("close", (code) => resolve(code ?? 1));
     });
@@ -52,33 +51,23 @@ export async function runQuietly(command, args, options = {}) {
   }
 }
 
-/**
- * Runs a short command and returns its stdout, or undefined if it cannot be run or fails.
- * @param {string} command
- * @param {readonly string[]} args
- * @param {NodeJS.ProcessEnv} [env]
- */
-export function stdoutOf(command, args, env = process.env) {
+/** Runs a short command and returns its stdout, or undefined if it cannot be run or fails. */
+export function stdoutOf(command: string, args: readonly string[], env = process.env): string | undefined {
   const answer = spawnSync(command, args, { encoding: "utf8", env, stdio: ["ignore", "pipe", "ignore"] });
   return answer.status === 0 ? answer.stdout : undefined;
 }
 
-/** The last lines of a program's output, indented, for an error message. @param {string} output */
-export function lastLines(output, count = 25) {
+/** The last lines of a program's output, indented, for an error message. */
+export function lastLines(output: string, count = 25): string {
   const lines = output.trimEnd().split("\n").slice(-count);
   return lines.map((line) => `  | ${line}`).join("\n");
 }
 
 /**
  * Holds an exclusive lock on a file while `work` runs. A flock(1) child holds the lock and exits when its stdin closes,
- * so a killed set-up leaves no stale lock.
- * @template T
- * @param {string} file
- * @param {() => void} onWait called once when another set-up holds the lock
- * @param {() => Promise<T>} work
- * @returns {Promise<T>}
+ * so a killed set-up leaves no stale lock. `onWait` is called once if another set-up holds the lock.
  */
-export async function withLock(file, onWait, work) {
+export async function withLock<T>(file: string, onWait: () => void, work: () => Promise<T>): Promise<T> {
   const holder = spawn("flock", ["--exclusive", file, "sh", "-c", "echo held; exec cat >/dev/null"], {
     stdio: ["pipe", "pipe", "inherit"],
     detached: true,
@@ -87,8 +76,7 @@ export async function withLock(file, onWait, work) {
     throw new SetupStop(`cannot lock ${file} (flock ended with ${code})`);
   });
   failed.catch(() => {});
-  /** @type {NodeJS.Immediate | undefined} */
-  let soon;
+  let soon: NodeJS.Immediate | undefined;
   // If this process was busy during the timeout, flock's reply is already waiting. setImmediate lets it be read first.
   const waiting = setTimeout(() => {
     soon = setImmediate(onWait);

@@ -2,24 +2,22 @@
 
 /** An expected failure, with a message and a remedy for the user. Any other exception is a bug. */
 export class SetupStop extends Error {
-  /** @param {string} message @param {string} [remedy] @param {number} [exitCode] */
-  constructor(message, remedy, exitCode = 1) {
+  readonly remedy: string | undefined;
+  readonly exitCode: number;
+
+  constructor(message: string, remedy?: string, exitCode = 1) {
     super(message);
     this.remedy = remedy;
     this.exitCode = exitCode;
   }
 }
 
-/** @param {string} line */
-export function log(line) {
+export function log(line: string): void {
   process.stderr.write(`quorate set-up: ${line}\n`);
 }
 
-/**
- * Prints why the set-up stopped and returns the exit code.
- * @param {unknown} error
- */
-export function explainStop(error) {
+/** Prints why the set-up stopped and returns the exit code. */
+export function explainStop(error: unknown): number {
   if (!(error instanceof SetupStop)) {
     throw error;
   }

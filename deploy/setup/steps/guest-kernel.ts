@@ -2,18 +2,17 @@
 // not installed, so this computer's own boot is not affected.
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { aptUpdate } from "./debian.mjs";
-import { guestKernelPackage } from "./debian-packages.mjs";
-import { stdoutOf } from "./process.mjs";
-import { SetupStop, log } from "./report.mjs";
-import { unpackPackage } from "./unpacked-package.mjs";
+import { aptUpdate } from "./debian.ts";
+import { guestKernelPackage } from "./debian-packages.ts";
+import { stdoutOf } from "./process.ts";
+import { SetupStop, log } from "./report.ts";
+import { unpackPackage } from "./unpacked-package.ts";
 
 /**
  * Ensures that .toolchain/guest-kernel contains vmlinuz and the modules. An existing kernel is kept however old it is,
  * because the guests need no newer one.
- * @param {string} root the checkout
  */
-export async function ensureGuestKernel(root) {
+export async function ensureGuestKernel(root: string): Promise<void> {
   const target = join(root, ".toolchain/guest-kernel");
   if (existsSync(join(target, "version"))) {
     return;
@@ -41,7 +40,7 @@ export async function ensureGuestKernel(root) {
 }
 
 /** Returns the name of the package that contains the kernel itself, according to the current package lists. */
-async function kernelPackage() {
+async function kernelPackage(): Promise<string> {
   const find = () =>
     /^\s*Depends: (linux-image-\S+)$/m.exec(
       stdoutOf("apt-cache", ["depends", guestKernelPackage]) ?? "",

@@ -2,15 +2,12 @@
 // add a network switch to this computer.
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { emulatedSuite } from "./host-image.mjs";
-import { log } from "./report.mjs";
-import { unpackPackage } from "./unpacked-package.mjs";
+import { emulatedSuite } from "./host-image.ts";
+import { log } from "./report.ts";
+import { unpackPackage } from "./unpacked-package.ts";
 
-/**
- * Ensures that .toolchain/user-mode-linux-SUITE contains the kernel of the emulated hosts' release, and its modules.
- * @param {string} root the checkout, which already has that release's Debian tree
- */
-export async function ensureUserModeLinux(root) {
+/** Ensures that .toolchain/user-mode-linux-SUITE contains the kernel of the emulated hosts' release, and its modules. */
+export async function ensureUserModeLinux(root: string): Promise<void> {
   const target = join(root, `.toolchain/user-mode-linux-${emulatedSuite}`);
   if (existsSync(target)) return;
   log("fetching user-mode-linux into .toolchain (unpacked, not installed)");

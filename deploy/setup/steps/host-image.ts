@@ -2,14 +2,13 @@
 // from a Debian tree, and cached beside it.
 import { realpathSync } from "node:fs";
 import { join } from "node:path";
-import { ensureCachedSystem } from "./cached-system.mjs";
-import { hostImagePackages } from "./debian-packages.mjs";
-import { SetupStop } from "./report.mjs";
+import { ensureCachedSystem } from "./cached-system.ts";
+import { hostImagePackages } from "./debian-packages.ts";
+import { SetupStop } from "./report.ts";
 
 /** The Debian release of the emulated hosts. packages/lab/src/emulated/emulated-host.ts reads the same variable. */
 export const emulatedSuite = process.env["QUORATE_LAB_DEBIAN"] === "13" ? "trixie" : "bookworm";
-/** @type {Record<string, string[]>} */
-const furtherPackages = {
+const furtherPackages: Record<string, readonly string[]> = {
   // Debian 13 has Docker's command in a package of its own, and its tree lacks virt-xml.
   trixie: ["docker-cli", "virtinst"],
   el: ["selinux-policy-default", "policycoreutils"],
@@ -17,10 +16,8 @@ const furtherPackages = {
 
 /**
  * Links .toolchain/host-image-SUITE to the image, and builds it if the cache has none of this tree, package list and script.
- * @param {string} root the checkout, which already has its Debian tree
- * @param {string} suite
  */
-export async function ensureHostImage(root, suite = emulatedSuite) {
+export async function ensureHostImage(root: string, suite = emulatedSuite): Promise<void> {
   if (process.arch !== "x64") {
     throw new SetupStop(`the emulated hosts are for x64; this computer is ${process.arch}.`);
   }

@@ -1,11 +1,10 @@
 // Builds the guest of `npm run bench:vms -- --twins` (packages/lab/src/bench/twins).
-import { ensureCachedSystem } from "./cached-system.mjs";
-import { databaseGuestPackages } from "./debian-packages.mjs";
-import { sources } from "./debian-trees.mjs";
-import { SetupStop } from "./report.mjs";
+import { sources } from "./apt-mirrors.ts";
+import { ensureCachedSystem } from "./cached-system.ts";
+import { databaseGuestPackages } from "./debian-packages.ts";
+import { SetupStop } from "./report.ts";
 
-/** @param {string} root the checkout */
-export async function ensureDatabaseGuest(root) {
+export async function ensureDatabaseGuest(root: string): Promise<void> {
   if (process.arch !== "x64") {
     throw new SetupStop(`the database guest is for x64; this computer is ${process.arch}.`);
   }

@@ -1,11 +1,11 @@
 // Builds the trees of the hosts that tests configure like other distributions (packages/lab/assets/like-*.sh).
 import { realpathSync } from "node:fs";
 import { join } from "node:path";
-import { ensureCachedSystem } from "./cached-system.mjs";
-import { variantPackages } from "./debian-packages.mjs";
+import { ensureCachedSystem } from "./cached-system.ts";
+import { variantPackages } from "./debian-packages.ts";
 
-/** @param {string} root the checkout, which already has its Debian 12 tree */
-export async function ensureVariants(root) {
+/** The checkout must have its Debian 12 tree already. */
+export async function ensureVariants(root: string): Promise<void> {
   const tree = realpathSync(join(root, ".toolchain/debian-bookworm"));
   for (const [variant, packages] of Object.entries(variantPackages)) {
     const files =

@@ -1,16 +1,15 @@
 // Unpacks Debian packages into this checkout without installing them, so the system stays unchanged.
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { lastLines, runQuietly } from "./process.mjs";
-import { SetupStop } from "./report.mjs";
+import { lastLines, runQuietly } from "./process.ts";
+import { SetupStop } from "./report.ts";
 
-/**
- * Empties `directory`, downloads the package and extracts its files into `directory`/unpacked.
- * @param {string} name
- * @param {string} directory
- * @param {readonly string[]} aptOptions
- */
-export async function unpackPackage(name, directory, aptOptions = []) {
+/** Empties `directory`, downloads the package and extracts its files into `directory`/unpacked. */
+export async function unpackPackage(
+  name: string,
+  directory: string,
+  aptOptions: readonly string[] = [],
+): Promise<void> {
   rmSync(directory, { recursive: true, force: true });
   mkdirSync(directory, { recursive: true });
   // The download runs as the current user, because apt's sandbox user cannot write here. apt verifies the file against
@@ -21,8 +20,7 @@ export async function unpackPackage(name, directory, aptOptions = []) {
   rmSync(join(directory, file));
 }
 
-/** @param {string} command @param {readonly string[]} args @param {string} cwd */
-async function orStop(command, args, cwd) {
+async function orStop(command: string, args: readonly string[], cwd: string): Promise<void> {
   const result = await runQuietly(command, args, { cwd });
   if (result.exitCode !== 0) {
     throw new SetupStop(

@@ -13,16 +13,13 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { lastLines, runQuietly } from "./process.mjs";
-import { SetupStop, log } from "./report.mjs";
-import { toolchainEnvironment, toolchainNode } from "./toolchain.mjs";
-import { buildVersion } from "./version.mjs";
+import { lastLines, runQuietly } from "./process.ts";
+import { SetupStop, log } from "./report.ts";
+import { toolchainEnvironment } from "./toolchain.ts";
+import { buildVersion } from "./version.ts";
 
-/**
- * Hashes every file that determines the contents of node_modules.
- * @param {string} root
- */
-function dependencyHash(root) {
+/** Hashes every file that determines the contents of node_modules. */
+function dependencyHash(root: string): string {
   const files = ["package.json", "pnpm-lock.yaml", "pnpm-workspace.yaml"];
   for (const group of ["packages", "services"]) {
     for (const name of readdirSync(join(root, group)).sort()) {
@@ -37,11 +34,8 @@ function dependencyHash(root) {
   return hash.digest("hex");
 }
 
-/**
- * Runs `pnpm install --frozen-lockfile` if a manifest or the lock file has changed since the last run.
- * @param {string} root
- */
-export async function ensureDependencies(root) {
+/** Runs `pnpm install --frozen-lockfile` if a manifest or the lock file has changed since the last run. */
+export async function ensureDependencies(root: string): Promise<void> {
   const stamp = join(root, "node_modules/.quorate-stamp");
   const hash = dependencyHash(root);
   if (existsSync(stamp) && readFileSync(stamp, "utf8") === hash) {
@@ -66,9 +60,8 @@ export async function ensureDependencies(root) {
 /**
  * Builds the bundles in dist/ of each service and of the CLI. turbo skips those that are up to date. The bundles
  * read their version from the file VERSION, which is written outside turbo so that it never comes from the cache.
- * @param {string} root
  */
-export async function ensureBuild(root) {
+export async function ensureBuild(root: string): Promise<void> {
   const versionFile = join(root, "VERSION");
   const version = `${buildVersion(root)}\n`;
   const isCurrent = existsSync(versionFile) && readFileSync(versionFile, "utf8") === version;
@@ -89,14 +82,11 @@ export async function ensureBuild(root) {
   if (!isCurrent) writeFileSync(versionFile, version);
 }
 
-/**
- * Builds the Debian package for this computer's architecture.
- * @param {string} root
- */
-export async function ensurePackage(root, formats = ["deb"]) {
+/** Builds Quorate's packages for this computer's architecture. */
+export async function ensurePackage(root: string, formats: readonly string[]): Promise<void> {
   const architecture = process.arch === "x64" ? "amd64" : process.arch;
   const args = [join(root, "deploy/package/main.ts"), architecture, ...formats];
-  const result = await runQuietly(toolchainNode(root), args, { cwd: root, env: toolchainEnvironment(root) });
+  const result = await runQuietly(process.execPath, args, { cwd: root, env: toolchainEnvironment(root) });
   if (result.exitCode !== 0) {
     throw new SetupStop(`the package could not be made:\n${lastLines(result.output)}`);
   }
@@ -105,9 +95,8 @@ export async function ensurePackage(root, formats = ["deb"]) {
 /**
  * Links the launchers so that `npx quorate` and `npx quorate-lab` find them. They are not dependencies of the root
  * package, because turbo would treat those as dependencies of every package and so miss forbidden imports.
- * @param {string} root
  */
-export function linkCommands(root) {
+export function linkCommands(root: string): void {
   const directory = join(root, "node_modules/.bin");
   mkdirSync(directory, { recursive: true });
   for (const name of readdirSync(join(root, "packages")).sort()) {
@@ -115,7 +104,7 @@ export function linkCommands(root) {
     if (!existsSync(manifest)) {
       continue;
     }
-    const bin = JSON.parse(readFileSync(manifest, "utf8")).bin ?? {};
+    const { bin = {} } = JSON.parse(readFileSync(manifest, "utf8")) as { bin?: Record<string, string> };
     for (const [command, file] of Object.entries(bin)) {
       const link = join(directory, command);
       const target = join("../../packages", name, file);

@@ -2,17 +2,21 @@
 // remaining arguments. Only the command writes to stdout, so its last line is the last line of the output.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { root, setup, setupTools } from "./setup.mjs";
-import { explainStop, SetupStop } from "./steps/report.mjs";
-import { runToEnd } from "./steps/run-to-end.mjs";
-import { toolchainEnvironment, toolchainNode } from "./steps/toolchain.mjs";
+import { root, setup, setupTools } from "./setup.ts";
+import { explainStop, SetupStop } from "./steps/report.ts";
+import { runToEnd } from "./steps/run-to-end.ts";
+import { toolchainEnvironment } from "./steps/toolchain.ts";
 
-/**
- * `vms` means that the command needs the VM prerequisites even without --vms. `packaging` means that it needs only the
- * packaging tools.
- */
-/** @type {Readonly<Record<string, { file: string, needsRoot: boolean, vms?: boolean, packaging?: boolean }>>} */
-const commands = {
+interface Command {
+  readonly file: string;
+  readonly needsRoot: boolean;
+  /** The command needs the VM prerequisites even without --vms. */
+  readonly vms?: boolean;
+  /** The command needs only the packaging tools. */
+  readonly packaging?: boolean;
+}
+
+const commands: Readonly<Record<string, Command>> = {
   lab: { file: "packages/lab/src/start.ts", needsRoot: true },
   package: { file: "deploy/package/main.ts", needsRoot: false, packaging: true },
   test: { file: "deploy/checks/main.ts", needsRoot: false },
@@ -28,14 +32,14 @@ const commands = {
   "bench:scale": { file: "deploy/bench-scale/main.ts", needsRoot: true, vms: true },
 };
 
-async function main() {
+async function main(): Promise<number> {
   const [name = "", ...args] = process.argv.slice(2);
   const command = commands[name];
   if (command === undefined) {
     const names = Object.keys(commands).join(" | ");
     throw new SetupStop(
       `"${name}" is no command of this script.`,
-      `usage: node deploy/setup/run.mjs <${names}> [args]`,
+      `usage: node deploy/setup/run.ts <${names}> [args]`,
       64,
     );
   }
@@ -73,7 +77,7 @@ async function main() {
     );
   }
   const nodeArgs = ["--disable-warning=ExperimentalWarning", join(root, command.file), ...args];
-  return await runToEnd(toolchainNode(root), nodeArgs, toolchainEnvironment(root));
+  return await runToEnd(process.execPath, nodeArgs, toolchainEnvironment(root));
 }
 
 try {
