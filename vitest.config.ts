@@ -51,7 +51,7 @@ const suffixed: Record<string, TestUserConfig> = {
     testTimeout: 900_000,
     hookTimeout: 900_000,
   },
-  mutations: serial(3_600_000),
+  mutations: { ...serial(3_600_000), experimental: pure.experimental },
   integration: parallel,
   privileged: parallel,
   smoke: serial(120_000),
@@ -77,8 +77,7 @@ export const unit = {
 };
 
 /** These files are short but slow. Started last, each would run alone while the other workers idle. */
-const SLOW_FILES =
-  /\/(firmware\.vms|(firmware|killed-writer|mutations)\.integration|vm-gate\.privileged)\.test\.ts$/;
+const SLOW_FILES = /\/(firmware\.vms|(firmware|killed-writer)\.integration|vm-gate\.privileged)\.test\.ts$/;
 
 /** On a clean clone vitest knows no durations, and starts the largest files first. */
 class SlowFirstSequencer extends BaseSequencer {

@@ -22,7 +22,6 @@ const commands: Readonly<Record<string, Command>> = {
   test: { file: "deploy/checks/main.ts", needsRoot: false },
   chaos: { file: "packages/lab/src/chaos.ts", needsRoot: true },
   soak: { file: "packages/lab/src/soak.ts", needsRoot: true, vms: true },
-  "sim:mutations": { file: "packages/sim/src/mutations/main.ts", needsRoot: false },
   "sim:scenarios": { file: "packages/sim/src/scenario/main.ts", needsRoot: false },
   "sim:adaptive": { file: "packages/sim/src/adaptive/main.ts", needsRoot: false },
   "bench:failover": { file: "packages/lab/src/bench-failover.ts", needsRoot: true },

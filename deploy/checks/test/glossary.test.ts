@@ -8,7 +8,6 @@ const root = resolve(import.meta.dirname, "../../..");
 const EXEMPT_FILES = [
   "packages/contracts/test/released/",
   "packages/corosync-conf/test/corpus/",
-  "docs/evidence/mutations.md",
   "docs/glossary.md",
   "deploy/checks/test/glossary.test.ts",
 ];

@@ -29,35 +29,23 @@ import { UNCHANGED_MESSAGE_GUARDS } from "./unchanged-messages.ts";
 import { UNPROTECTED } from "./unprotected.ts";
 import { VIEWS } from "./views.ts";
 
-/** All mutations that the simulator must catch. */
-export const MUTATIONS: readonly Mutation[] = [
-  ...PROMISES,
-  ...VIEWS,
-  ...CONFIG_STORE_GUARDS,
-  ...GATES,
-  ...EXTENSION_GUARDS,
-  ...HEARTBEATS,
-  ...REACH,
-  ...DISKS,
-  ...TWO_HOSTS_GUARDS,
-  ...VM_GUARDS,
-  ...OWNERSHIP_GUARDS,
-  ...STAYING,
-  ...UNPROTECTED,
-  ...LEASE_GRACE_GUARDS,
-  ...FENCE_STATE_GUARDS,
-  ...MIGRATION_GUARDS,
-  ...STORAGE_GUARDS,
-  ...FULL_DISK_GUARDS,
-  ...SLOW_STEP_GUARDS,
-  ...OLDER_HOST_GUARDS,
-  ...COMMAND_GUARDS,
-  ...OWNER_GUARDS,
-  ...UNCHANGED_MESSAGE_GUARDS,
-  ...REPLICATION_GUARDS,
-  ...LOST_CACHE_GUARDS,
-  ...TOOL_GUARDS,
-  ...TOOL_START_GUARDS,
-  ...ATTACHED_NIC_GUARDS,
-  ...DISK_DOUBT_GUARDS,
-];
+/** Each group is one test file, so that an interrupted release run continues with the next one. */
+export const MUTATION_GROUPS = {
+  quorum: [...PROMISES, ...VIEWS, ...CONFIG_STORE_GUARDS, ...HEARTBEATS, ...DISKS, ...TWO_HOSTS_GUARDS],
+  address: [...GATES, ...EXTENSION_GUARDS, ...REACH],
+  vms: [
+    ...VM_GUARDS,
+    ...OWNERSHIP_GUARDS,
+    ...STAYING,
+    ...UNPROTECTED,
+    ...LEASE_GRACE_GUARDS,
+    ...FENCE_STATE_GUARDS,
+    ...MIGRATION_GUARDS,
+  ],
+  storage: [...STORAGE_GUARDS, ...FULL_DISK_GUARDS, ...SLOW_STEP_GUARDS, ...OLDER_HOST_GUARDS],
+  commands: [...COMMAND_GUARDS, ...OWNER_GUARDS, ...UNCHANGED_MESSAGE_GUARDS],
+  replication: [...REPLICATION_GUARDS, ...LOST_CACHE_GUARDS],
+  tools: [...TOOL_GUARDS, ...TOOL_START_GUARDS, ...ATTACHED_NIC_GUARDS, ...DISK_DOUBT_GUARDS],
+} satisfies Record<string, readonly Mutation[]>;
+
+export const MUTATIONS: readonly Mutation[] = Object.values(MUTATION_GROUPS).flat();

@@ -39,10 +39,10 @@ export type Mutation = {
   readonly attempts: readonly Attempt[];
   /**
    * Explains why no run can catch this mutation: another rule covers the guard, or its purpose is not an invariant. A
-   * mutation with this field runs only when it is named.
+   * mutation with this field is not run.
    */
   readonly settled?: string;
-  /** A remark for the generated page. */
+  /** A remark for the table of results. */
   readonly note?: string;
 };
 
@@ -63,18 +63,6 @@ export function applyEdit(source: string, edit: Edit): string {
   if (parts.length !== 2)
     throw new Error(`${edit.file}: the text to replace occurs ${parts.length - 1} times: ${edit.find}`);
   return parts.join(edit.replace);
-}
-
-/** The total number of seeds over all attempts. */
-export function seedsMax(mutation: Mutation): number {
-  return mutation.attempts.reduce((sum, { seeds }) => sum + seeds, 0);
-}
-
-/** Lists the files that a mutation changes, shortened for the table. */
-export function whereOf(mutation: Mutation): string {
-  return [
-    ...new Set(mutation.edits.map(({ file }) => file.replace("packages/", "").replace("/src/", "/"))),
-  ].join(", ");
 }
 
 export function seedsOf(

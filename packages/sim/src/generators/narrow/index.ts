@@ -11,7 +11,7 @@ import { narrowRules } from "./rules.ts";
 import { narrowViews } from "./views.ts";
 
 /**
- * Generators that target single rules. Each caught a mutation that no other schedule did (docs/evidence/mutations.md).
+ * Generators that target single rules. Each caught a mutation that no other schedule did.
  */
 export const narrow: readonly Generator[] = [
   ...narrowPromises,

@@ -1,0 +1,3 @@
+import { catchGroup } from "./catch-group.ts";
+
+catchGroup("quorum");
