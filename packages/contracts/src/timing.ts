@@ -21,7 +21,7 @@ export function heartbeatUsOf(tokenUs: number): number {
   return Math.round(tokenUs / HEARTBEATS_PER_TOKEN);
 }
 
-/** The heartbeat interval while all nodes hear each other and nothing is in progress: T/4. See docs/adr/0022. */
+/** The heartbeat interval while all nodes hear each other and nothing is in progress: T/4. See docs/adr/0010. */
 export function idleHeartbeatUsOf(tokenUs: number): number {
   return Math.round(tokenUs / 4);
 }

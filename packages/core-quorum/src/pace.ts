@@ -10,7 +10,7 @@ const MISSED_TOKENS = 0.3;
 
 /**
  * The interval between unchanged voter states: T/4 while the cluster is settled and every present peer is heard on time
- * and echoes this node, otherwise T/10. docs/adr/0010 and 0022 have the inequalities. Safety does not depend on it,
+ * and echoes this node, otherwise T/10. docs/adr/0010 has the margins. Safety does not depend on it,
  * because leases count from the echoed voter state and promises from its receipt. While the token is being changed, the
  * interval follows the shortest token, as the leases do (`renewalTiming`).
  */

@@ -25,7 +25,7 @@ export const DomainBaselineSchema = z.object({
   xml: z.string().nullable(),
   /** The digest of the stored definition that `xml` stands for, or null if `xml` has to be replaced. */
   definition: z.string().nullable(),
-  /** Only on disk, in the place of `definition`. So 1.1.0 replaces an `xml` that has the error defaults (ADR 109). */
+  /** Only on disk, in the place of `definition`. So 1.1.0 replaces an `xml` that has the error defaults (ADR 92). */
   definitionWithDefaults: z.string().nullable().optional(),
   /** Without `follow`, the baseline exists only so that a release is completed even after a crash. */
   isToRelease: z.literal(true).optional(),

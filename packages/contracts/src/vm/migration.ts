@@ -1,4 +1,4 @@
-/** What hosts report about live migrations. See docs/adr/0049-bound-live-migration-and-gate-ovs-ports.md. */
+/** What hosts report about live migrations. See docs/adr/0049-check-and-bound-live-migrations.md. */
 import { z } from "zod";
 
 /** The largest bandwidth limit, in MiB/s. It is more than any network carries. */

@@ -134,7 +134,7 @@ function openingUnderLease(state: VmHostState, facts: VmFacts, nowUs: number): G
 
 /**
  * Whether a migration target may open its storage while the source still runs. A receiving QEMU opens the images but
- * does not write to them until it is resumed (ADR 17). After the migration, the access continues while the claim is
+ * does not write to them until it is resumed (ADR 97). After the migration, the access continues while the claim is
  * being stored. It begins before the target is prepared, because that may mount the storage.
  */
 function mayReadStorage(

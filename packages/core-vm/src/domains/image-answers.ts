@@ -1,4 +1,4 @@
-/** Decides how the wrapper is answered when libvirt runs qemu-img on an image of a managed VM (ADR 80). */
+/** Decides how the wrapper is answered when libvirt runs qemu-img on an image of a managed VM (ADR 79). */
 import type { VmId } from "@quorate/contracts";
 import type { VmHostState } from "../agent/state.ts";
 import { objectionToToolStart } from "../agent/tool-starts.ts";

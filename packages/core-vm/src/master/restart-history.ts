@@ -1,5 +1,5 @@
 /**
- * Keeps the VMs' restarts across a change of master (ADR 86). Only the master changes a history. Every host repeats the
+ * Keeps the VMs' restarts across a change of master (ADR 63). Only the master changes a history. Every host repeats the
  * newest version that it has heard in its own report.
  */
 import {

@@ -57,7 +57,7 @@ const SPARE_PERMIT_FRACTION = 0.5;
  *
  * Renewals come at a steady interval, so each transaction leaves a spare permit that lets the next one skip step 1. A
  * spare permit is used only if at most M of it is left, so the gate closes no earlier than with a fresh one
- * (docs/adr/0026).
+ * (docs/adr/0008).
  */
 export class LeaseRule<Gated, Opening, Reading extends { readonly differences: readonly string[] }> {
   readonly #context: HostContext;

@@ -1,4 +1,4 @@
-/** A script for libvirt's daemon, which is installed only while the daemon may run it (ADR 90). */
+/** A script for libvirt's daemon, which is installed only while the daemon may run it (ADR 66). */
 import { constants, lstat, rm, stat, symlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Reason } from "@quorate/contracts";

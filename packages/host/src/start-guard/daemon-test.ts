@@ -1,4 +1,4 @@
-/** Has libvirt's daemon execute one of Quorate's scripts, in a way that involves no domain (ADR 90). */
+/** Has libvirt's daemon execute one of Quorate's scripts, in a way that involves no domain (ADR 66). */
 import { QuorateError } from "@quorate/contracts";
 import { virsh } from "../hypervisor/virsh.ts";
 import type { HostContext } from "../tools/host-context.ts";

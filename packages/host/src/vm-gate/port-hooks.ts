@@ -1,6 +1,6 @@
 /**
  * The gate of Open vSwitch ports. Their frames pass no hook of the bridge family, so each such tap gets an ingress and an
- * egress chain of the netdev family. See docs/adr/0049-bound-live-migration-and-gate-ovs-ports.md.
+ * egress chain of the netdev family. See docs/adr/0016-fence-vms-by-their-process-user.md.
  */
 import { QuorateError } from "@quorate/contracts";
 import { type ListedElement, splitListing } from "../gate/nft-listing.ts";

@@ -31,7 +31,7 @@ const NEXT_DISK_MS = 3000;
 const END_RETRY_MS = 5000;
 const END_WAIT = { everyMs: 20, limitMs: 10_000 };
 
-/** Runs libvirt's qemu-img for the snapshot of a stopped VM, under a hold of its disks (ADR 80). */
+/** Runs libvirt's qemu-img for the snapshot of a stopped VM, under a hold of its disks (ADR 79). */
 export class ToolSnapshots {
   readonly #deps: Deps;
   readonly #sessions = new Map<string, Session>();

@@ -167,7 +167,7 @@ export class LocalCopies {
 
   /**
    * After `close`, disconnects the copies that the next boot would otherwise take for crashed (ADR 64), and saves the
-   * stamps of idle ones (ADR 87). While the host stays up they remain connected, because a VM on the other copy might
+   * stamps of idle ones (ADR 57). While the host stays up they remain connected, because a VM on the other copy might
    * then wait for a quorum.
    */
   async prepareShutdown(isHostStopping: () => Promise<boolean>): Promise<void> {
