@@ -70,7 +70,6 @@ export type { MasterReader } from "./readers/master-reader.ts";
 export {
   type CommitKind,
   type DesiredWrite,
-  type FailedRead,
   type Mastership,
   type RecordsAnswer,
   type RecordsBasis,

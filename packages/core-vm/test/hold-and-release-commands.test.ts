@@ -13,10 +13,8 @@ import { record } from "./support/master-bench.ts";
 
 const STOPPED: Partial<VmRecord> = { wanted: "stopped", released: { to: null } };
 const HOLD = { id: "first", node: 2 };
-const FEATURES = ["disk-holds", "vm-release"];
 /** Node 3 has not reported. */
-const PEERS = { nodes: [2, 3], reports: { 2: { features: FEATURES } } };
-const OLDER_PEERS = { nodes: [2], reports: { 2: {} } };
+const PEERS = { nodes: [2, 3], reports: { 2: {} } };
 
 const refusal = (code: string, hint: string) => expect.objectContaining({ code, hint: mentioning(hint) });
 
@@ -26,7 +24,7 @@ describe("vm hold", () => {
   const hold = (change: Partial<VmRecord>, facts: Partial<HoldFacts>) => () =>
     refuseToHold(
       { node: 2, record: record({ ...STOPPED, ...change }) },
-      { node: 1, peers: PEERS, replications, isFirmwareUnsaved: false, ...facts },
+      { node: 1, replications, isFirmwareUnsaved: false, ...facts },
     );
 
   it("begins on any host that has the disks", () => {
@@ -39,7 +37,6 @@ describe("vm hold", () => {
     [{ hold: HOLD }, {}, "MACHINE_BUSY", "vm hold --end a"],
     [{ wanted: "running" }, {}, "MACHINE_BUSY", "vm stop --wait a"],
     [{}, { isFirmwareUnsaved: true }, "FIRMWARE_STATE_UNAVAILABLE", "node 2"],
-    [{}, { peers: OLDER_PEERS }, "UNSAFE", "quorate upgrade"],
     [{ storage: "local" }, {}, "USAGE", "node 2"],
     [replicated, {}, "USAGE", "node 3"],
   ])("is refused for %j and %j", (change, facts, code, hint) => {
@@ -82,8 +79,7 @@ describe("vm release", () => {
     [{ ...STOPPED, hold: HOLD }, {}, "MACHINE_BUSY", "vm hold --end a"],
     [{ wanted: "stopped" }, {}, "MACHINE_BUSY", "vm show a"],
     [{ ...STOPPED, wanted: "running" }, {}, "MACHINE_BUSY", "vm show a"],
-    [{}, { peers: OLDER_PEERS }, "UNSAFE", "quorate upgrade"],
-    [{}, { peers: { nodes: [2], reports: { 2: { features: FEATURES, leftovers } } } }, "UNSAFE", "its-uuid"],
+    [{}, { peers: { nodes: [2], reports: { 2: { leftovers } } } }, "UNSAFE", "its-uuid"],
     [STOPPED, { hasSavedState: true }, "MACHINE_BUSY", "virsh start a"],
     [{}, { watchdogVms: ["a"] }, "MACHINE_BUSY", "quorate vm stop --wait a"],
     [{}, { watchdogVms: ["b", "old db"] }, "MACHINE_BUSY", "quorate vm stop --wait b 'old db'"],

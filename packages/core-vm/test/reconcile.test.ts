@@ -103,57 +103,23 @@ describe("reconciling", () => {
   });
 });
 
-/** The cache of node 1 among three, and what it has told the master's core. */
-function cacheBeside(old: readonly number[], members: readonly number[]) {
-  const nodes = [1, 2, 3];
-  const reports = Object.fromEntries(
-    nodes.map((node) => [node, { features: old.includes(node) ? [] : ["cluster-records"] }]),
-  );
-  const inputs: unknown[] = [];
-  const silentHosts = () => nodes.filter((node) => !members.includes(node));
-  const loop = {
-    cluster: { node: 1, nodes, members, reports, silentHosts },
-    toMaster: inputs.push.bind(inputs),
-  };
-  const cache = new RecordsCache(loop as unknown as ConstructorParameters<typeof RecordsCache>[0]);
-  return { cache, inputs };
-}
-
 describe("the cache of the cluster's records", () => {
   it("ignores a replaced master, and reads again until the answer is from the present term", () => {
     const { master, cache, commit } = masterWith(0);
     const { ref } = cache;
     expect([commit([], master.term - 1), cache.ref]).toEqual([null, ref]);
-    const retryIn = (term: number) => cache.afterRead({ leader: 1, term }, null);
+    const retryIn = (term: number) => cache.afterRead({ leader: 1, term }, false);
     expect([retryIn(master.term), retryIn(master.term + 1)]).toEqual([null, 100]);
   });
 
-  const present = { leader: 1, term: 2 };
-  const refused = { asked: present, lacksQuorum: true };
-
-  it.each([
-    ["goes on if old members keep it from reading", [3], [1, 3], refused, true],
-    ["waits if all hosts are new, even if none knows of a command", [], [1, 3], refused, false],
-    ["waits if the old host is dead", [3], [1, 2], refused, false],
-    ["waits if its distributor is silent", [3], [1, 3], { ...refused, lacksQuorum: false }, false],
-    [
-      "waits if its predecessor has refused",
-      [3],
-      [1, 3],
-      { ...refused, asked: { leader: 2, term: 1 } },
-      false,
-    ],
-  ])("after a failed read, a master %s", (_name, old: number[], members, failure, goesOn) => {
-    const { cache, inputs } = cacheBeside(old, members);
-    expect([cache.afterRead(present, failure), inputs.length]).toEqual(goesOn ? [2000, 1] : [100, 0]);
+  it("reads again after a failure, and soonest on the master", () => {
+    const { master, cache } = masterWith(0);
+    expect([1, 2].map((leader) => cache.afterRead({ leader, term: master.term }, true))).toEqual([100, 2000]);
   });
 
-  it.each([
-    ["believes it beside an old host", [3], 1],
-    ["does not believe it if all hosts are new", [], 0],
-  ])("told that there are no records although members are silent, a master %s", (_name, old, told) => {
-    const { cache, inputs } = cacheBeside(old, [1, 2, 3]);
-    cache.take({ term: 2, delta: null, isUnsure: true });
-    expect(inputs).toHaveLength(told);
+  it("does not believe that there are no records while members are silent", () => {
+    const { master, cache } = masterWith(0);
+    expect(cache.take({ term: master.term + 1, delta: null, isUnsure: true })).toBeNull();
+    expect(cache.exist).toBe(true);
   });
 });

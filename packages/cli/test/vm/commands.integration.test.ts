@@ -11,7 +11,6 @@ import { confirmOff } from "../../src/commands/node/confirm-off.ts";
 import { LocalBus } from "./local-bus.ts";
 import {
   copy,
-  GIVEN,
   known,
   record,
   replicated,
@@ -185,28 +184,22 @@ instance     on node 2, running
     expect((await quorate("vm", "forget", "web")).out).toContain("The current copy is on node 2");
   });
 
-  it("send the desired state to the host with the VM's newest record, for stopped VMs too", async () => {
+  it("send the desired state to this node, for stopped VMs too", async () => {
     expect((await quorate("vm", "start", "OLD")).code).toBe(0);
     expect((await quorate("vm", "policy", "web", "--prio", "7")).out).toBe(
       "web on node 2 has the priority 7.\n",
     );
     expect(requests).toMatchObject([
-      { node: 2, vm: "old", wanted: "running", prio: null },
-      { node: 2, vm: "web", wanted: null, prio: 7, by: { user: person() } },
+      { node: 4, vm: "old", wanted: "running", prio: null },
+      { node: 4, vm: "web", wanted: null, prio: 7, by: { user: person() } },
     ]);
     expect(requests.at(-1)).toMatchObject({
       by: { command: expect.stringMatching(/^quorate vm policy.* 7/) },
     });
-    own = known({ table: [{ vm: "web", owner: 8, placement: GIVEN, movingTo: null }] });
-    const busy = await quorate("vm", "stop", "web");
-    expect(busy.errors).toContain("web is being moved from node 2 to node 8.");
-    expect(requests).toHaveLength(2);
   });
 
-  it("set and reset a VM's own relocate_after, and refuse it while a node would drop it", async () => {
+  it("set and reset a VM's own relocate_after", async () => {
     const policy = (time: string) => quorate("vm", "policy", "web", "--relocate-after", time);
-    expect((await policy("30s")).errors).toContain("newer version of Quorate on node 2");
-    own = { ...own, reports: own.reports.map((report) => ({ ...report, features: ["relocate-after"] })) };
     for (const mistaken of ["30", "soon", "-1", "25h"])
       expect((await policy(mistaken)).errors).toContain("Give a");
     expect(requests).toEqual([]);
@@ -288,8 +281,6 @@ instance     on node 2, running
     expect((await quorate("vm", "show", "raw", "--json")).out).not.toContain("h4");
     await confirmOff({ runDir: where[1] }, "h2", () => Promise.resolve("h2"));
     expect(requests).toEqual([{ off: 2 }]);
-    own = known({ table: [{ vm: "web", owner: 8, placement: GIVEN, movingTo: null }] });
-    expect((await quorate("vm", "stop", "web")).errors).toMatch(/h2.*h8/);
     own = known({ reports: [report(2, [record("node 8")], ["node 8"])], table: [], blocked: [] });
     expect((await quorate("vm", "list")).out).toMatch(/^node 8 +h2 +running/m);
   });

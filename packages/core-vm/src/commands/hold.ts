@@ -6,12 +6,10 @@ import {
   replicationOfStorage,
   type VmRecord,
 } from "@quorate/contracts";
-import { type Peers, refuseOlderPeers } from "./peers.ts";
 
 export interface HoldFacts {
   /** The host on which the command would run. */
   readonly node: NodeId;
-  readonly peers: Peers;
   readonly replications: ReadonlyMap<string, { readonly copies: readonly { readonly node: NodeId }[] }>;
   readonly isFirmwareUnsaved: boolean;
 }
@@ -41,14 +39,13 @@ export function refuseToHold({ node, record }: { node: NodeId; record: VmRecord 
       `${vm} is not stopped.`,
       `Stop it: quorate vm stop --wait ${quotedForShell(vm)}`,
     );
-  // Its last host tries to save them only for as long as it has the VM's newest placement.
+  // The VM's last host tries to save the firmware state only for as long as it has the VM's newest placement.
   if (facts.isFirmwareUnsaved)
     throw new QuorateError(
       "FIRMWARE_STATE_UNAVAILABLE",
       `The UEFI variables or TPM state of ${vm} are not saved yet.`,
       `Run quorate status on node ${node}.`,
     );
-  refuseOlderPeers(facts.peers, "disk-holds", "knows no holds");
   const copies = record.storages.flatMap(
     (storage) => facts.replications.get(replicationOfStorage(storage) ?? "")?.copies ?? [],
   );

@@ -1,13 +1,24 @@
 /** What `vm release` refuses and commits (ADR 81). */
-import { QuorateError, quotedForShell, undefineCommand, type VmId, type VmRecord } from "@quorate/contracts";
+import {
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+  undefineCommand,
+  type VmId,
+  type VmRecord,
+  type VmReport,
+} from "@quorate/contracts";
 import { runsUnprotected, type VmFacts } from "../agent/facts.ts";
 import { runsHandedBack } from "../placement.ts";
 import { refuseHeld } from "./hold.ts";
-import { type Peers, refuseOlderPeers } from "./peers.ts";
 
 export interface ReleaseFacts {
   readonly uuid: string;
-  readonly peers: Peers;
+  /** The other hosts, and the last report of each that has sent one. */
+  readonly peers: {
+    readonly nodes: readonly NodeId[];
+    readonly reports: Readonly<Record<NodeId, Pick<VmReport, "leftovers">>>;
+  };
   readonly hasSavedState: boolean;
   /** The VMs on the same host that rely on its watchdog. */
   readonly watchdogVms: readonly VmId[];
@@ -28,7 +39,6 @@ export function refuseToHandBack(record: VmRecord, facts: ReleaseFacts): void {
   const { vm } = record;
   refuseHeld(record);
   if (!isStopped(record) && (record.wanted !== "running" || record.released !== null)) throw unsettledVm(vm);
-  refuseOlderPeers(peers, "vm-release", `would shut ${vm} down`);
   const second = peers.nodes.find((node) => peers.reports[node]?.leftovers?.some((each) => each.vm === vm));
   if (second !== undefined)
     throw new QuorateError(

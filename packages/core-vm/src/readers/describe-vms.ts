@@ -10,7 +10,7 @@ import { askedVms, groupsOf, reportAbout, type VmReaders, withRelatedVms } from 
 interface DescribeOptions {
   /** Without it, all VMs are described. */
   readonly filter: VmFilter | undefined;
-  /** Whether commands go through the cluster's records. */
+  /** Whether this host has read the cluster's records. */
   readonly usesRecords: boolean;
   readonly isObstacle: ObstacleTest;
 }

@@ -56,13 +56,6 @@ export interface Mastership {
   readonly term: number;
 }
 
-export interface FailedRead {
-  /** The mastership under which the read began. */
-  readonly asked: Mastership;
-  /** The master's config-distributor has answered that too few hosts with the records reply to it. */
-  readonly lacksQuorum: boolean;
-}
-
 /** The answer to the request `records-read`. */
 export interface RecordsAnswer {
   readonly term: number;
@@ -85,14 +78,12 @@ export class RecordsCache {
   /** The keys whose newest value this version cannot read. */
   #unreadable: ReadonlyMap<string, true> = new Map();
   #ref: RecordsRef | null = null;
-  /** True if the local config-distributor is known to have records, even if no master has sent them to this process. */
-  #isStoredHere = false;
 
   constructor(loop: Pick<VmsLoop, "cluster" | "toMaster">) {
     this.#loop = loop;
   }
 
-  /** It is another object after every answer, so a reader can tell that its own answer has been overtaken. */
+  /** The object is replaced after every answer, so that a reader can tell whether another answer has arrived before its own. */
   get ref(): RecordsRef | null {
     return this.#ref;
   }
@@ -101,7 +92,7 @@ export class RecordsCache {
     return this.#loop.cluster.desired?.vms ?? NO_VMS;
   }
 
-  /** It stays the same map until one of them changes. */
+  /** The map is replaced only when a replication record changes. */
   get replications(): ReadonlyMap<string, Replication> {
     return this.#replications;
   }
@@ -110,29 +101,9 @@ export class RecordsCache {
     return this.#entries;
   }
 
-  /**
-   * Whether commands go through the records. They do not while a host runs an earlier version, because such a host
-   * accepts commands only for its own VMs. A dead one counts too: it may return, become master and ignore the records.
-   */
-  get isInUse(): boolean {
-    return (this.#ref !== null || this.#isStoredHere) && !this.hasOldHosts;
-  }
-
-  get hasOldHosts(): boolean {
-    return this.#loop.cluster.nodes.some((node) => this.#isOld(node));
-  }
-
-  /** One that reports from outside the view counts too, because it is not readmitted until its paused VMs have orders. */
-  #hasLiveOldHost(): boolean {
-    const { cluster } = this.#loop;
-    const silent = cluster.silentHosts();
-    const isLive = (node: NodeId) => cluster.members?.includes(node) === true || !silent.includes(node);
-    return cluster.nodes.some((node) => this.#isOld(node) && isLive(node));
-  }
-
-  #isOld(node: NodeId): boolean {
-    const report = this.#loop.cluster.reports[node];
-    return report !== undefined && report.features?.includes("cluster-records") !== true;
+  /** False until a master has sent the records. A new cluster has none until every host has answered its master. */
+  get exist(): boolean {
+    return this.#ref !== null;
   }
 
   /** True if this version cannot parse the VM's newest entry. `desired` then has an older entry of the VM, or none. */
@@ -172,19 +143,10 @@ export class RecordsCache {
     this.#loop.toMaster({ kind: "desired", changed: [], isComplete: true, term: 0 });
   }
 
-  /** Notes that this host's config-distributor has refused a read. It does so only if it has records or has seen some. */
-  noteRefusedHere(): void {
-    this.#isStoredHere = true;
-  }
-
-  /** Only an old host explains why a member has not answered the master. Otherwise the read must be repeated. */
-  distrusts({ isUnsure = false }: RecordsAnswer): boolean {
-    return isUnsure && !this.#hasLiveOldHost();
-  }
-
   /** Takes the answer to a read since `ref`. Returns null if it changes nothing. */
   take(answer: RecordsAnswer): RecordsUpdate | null {
-    if (this.distrusts(answer)) return null;
+    // A member that has not answered the master yet may have records, so the read must be repeated.
+    if (answer.isUnsure === true) return null;
     const { delta, term } = answer;
     const knownTerm = this.#loop.cluster.desired?.term;
     // A master that does not know yet that it was replaced may lack its successor's commits.
@@ -193,7 +155,6 @@ export class RecordsCache {
     const changed = delta?.entries ?? [];
     const wasFollowing = this.#ref !== null;
     this.#ref = delta === null ? null : { ...delta.ref };
-    if (delta === null) this.#isStoredHere = false;
     if (!isComplete && changed.length === 0 && knownTerm === term) return null;
     const { vms, replications, grace, unreadable } = parseEntries(changed);
     const versions = changed.map(({ value: _value, ...entry }) => [entry.key, entry] as const);
@@ -210,21 +171,13 @@ export class RecordsCache {
   }
 
   /** Returns when to read again after a read has ended, or null to wait for the next master or commit. */
-  afterRead({ leader, term }: Mastership, failure: FailedRead | null): number | null {
+  afterRead({ leader, term }: Mastership, hasFailed: boolean): number | null {
     if (leader === null) return null;
     const { node, desired } = this.#loop.cluster;
     // A new master may commit the same state as its predecessor, and then no notice causes another read.
-    if (failure === null && (desired?.term ?? term) >= term) return null;
-    if (leader !== node) return RETRY_MS;
-    // No report can show that there are no records: the only command may be for a VM whose host is dead.
-    const isUnreadable =
-      failure?.lacksQuorum === true && failure.asked.leader === node && failure.asked.term === term;
-    // A dead old host is no reason. The records are read without it, and a host that lacks its report commits commands.
-    if (!isUnreadable || !this.#hasLiveOldHost()) return MASTER_RETRY_MS;
-    // Old hosts vote but do not answer, so the read may never succeed, and the master proceeds as they would in its
-    // place. A downgrade is refused while an owner lacks a command.
-    this.#loop.toMaster({ kind: "desired", changed: [], isComplete: false, term });
-    return RETRY_MS;
+    if (!hasFailed && (desired?.term ?? term) >= term) return null;
+    // A master never goes on without the records: the only command may be for a VM whose host is dead.
+    return leader === node ? MASTER_RETRY_MS : RETRY_MS;
   }
 
   commitOf(basis: RecordsBasis, changes: readonly DesiredWrite[], kind: CommitKind): RecordsCommit {

@@ -8,7 +8,7 @@ import type { DesiredWrite, RecordsBasis, RecordsCache } from "./cache.ts";
 import { ChangedVms } from "./changed-vms.ts";
 
 type Loop = Pick<VmsLoop, "host" | "cluster" | "inventory">;
-type Records = Pick<RecordsCache, "isInUse" | "basis" | "desired" | "isUnreadable">;
+type Records = Pick<RecordsCache, "exist" | "basis" | "desired" | "isUnreadable">;
 
 /**
  * A commit is full at this many characters, which are some 400 entries without texts. Every host parses them in one go,
@@ -31,7 +31,7 @@ export class Upkeep {
 
   /** Begins the next commit. Returns null if there is nothing to commit. */
   begin(): UpkeepCommit | null {
-    if (!this.#loop.cluster.isMaster || !this.#records.isInUse) return null;
+    if (!this.#loop.cluster.isMaster || !this.#records.exist) return null;
     const { basis, desired } = this.#records;
     for (const vm of this.#changed.take()) this.#open.add(vm);
     const mayRun = (old: VmId) => {

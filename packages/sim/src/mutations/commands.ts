@@ -5,7 +5,6 @@ const STEP = "packages/core-config/src/records/step.ts";
 const DESIRED = "packages/core-vm/src/desired.ts";
 const RECORD_BLOCKERS = "packages/core-vm/src/master/start-blockers/records.ts";
 const RECORDS = "packages/core-vm/src/records";
-const LIVE_OLD_HOST = "|| !this.#hasLiveOldHost()";
 
 const MODEL = [seedsOf("records", 600)];
 const DEAD_OWNER = [seedsOf("commands-dead-owner", 5)];
@@ -73,40 +72,23 @@ export const COMMAND_GUARDS = guards({
   },
   "unread-records-are-not-none": {
     rule: "† A master that cannot read the records does not assume that there are none.",
-    edits: edit(`${RECORDS}/cache.ts`, `!isUnreadable ${LIVE_OLD_HOST}`, "failure === null"),
+    edits: edit(
+      `${RECORDS}/cache.ts`,
+      "return leader === node ?",
+      `if (hasFailed && leader === node) this.#loop.toMaster({ kind: "desired", changed: [], isComplete: false, term });
+      return leader === node ?`,
+    ),
     attempts: DEAD_OWNER,
   },
   "members-may-have-records": {
     rule: "A master without records waits for the members that may have them.",
     edits: [
       ...edit(LEADING, "(!hasFailed || hasRefused)", "!hasFailed"),
-      ...edit(`${RECORDS}/cache.ts`, "isUnsure && ", "false && "),
+      ...edit(`${RECORDS}/cache.ts`, "answer.isUnsure === true", "false"),
     ],
     attempts: [defaultSeed(780_308)],
     settled: "No seed is known to reach it. `core-vm/test/reconcile.test.ts` fails without the guard.",
-    note: "The failover-actuator also waits unless it knows of an older host, so both checks are removed.",
-  },
-  "dead-older-host-is-no-reason": {
-    rule: "† A master goes on without the records only if a host of an older version is in the view or reports.",
-    edits: edit(`${RECORDS}/cache.ts`, LIVE_OLD_HOST, "|| !this.hasOldHosts"),
-    attempts: [seedsOf("versions-dead-host", 5)],
-  },
-  "silent-distributor-is-no-reason": {
-    rule: "† It does so only if its config-distributor has answered that too few hosts reply.",
-    edits: edit(`${RECORDS}/cache.ts`, "failure?.lacksQuorum === true", "failure !== null"),
-    attempts: [seedsOf("versions-returning-host", 5)],
-  },
-  "older-majority-stops-no-failover": {
-    rule: "A master whose older members keep it from reading the records goes on without them.",
-    edits: edit(`${RECORDS}/cache.ts`, LIVE_OLD_HOST, "|| true"),
-    breaks: "liveness",
-    attempts: [seedsOf("versions-older-majority", 5)],
-  },
-  "removed-older-host-returns": {
-    rule: "It also does so for an older host that reports from outside the view, so that its VMs run again.",
-    edits: edit(`${RECORDS}/cache.ts`, " || !silent.includes(node)", ""),
-    breaks: "liveness",
-    attempts: [seedsOf("versions-removed-host", 5)],
+    note: "The failover-actuator also waits, so both checks are removed.",
   },
   "commands-hold-without-the-owner": {
     rule: "The master applies the commands that the owner's record lacks.",

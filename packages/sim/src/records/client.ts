@@ -2,7 +2,6 @@ import type { LeaseGrace, NodeId, RecordsRef } from "@quorate/contracts";
 import type { WriteOutcome } from "@quorate/core-config";
 import {
   CommandApplier,
-  type FailedRead,
   type Mastership,
   RecordsCache,
   type RecordsCommit,
@@ -63,19 +62,16 @@ export class RecordsClient {
     for (const job of this.jobs) job.run();
   }
 
-  read(ended: (failure: FailedRead | null) => void): void {
+  read(ended: (hasFailed: boolean) => void): void {
     const { cache, process, find } = this;
-    const asked = this.quorum;
-    const { leader } = asked;
+    const { leader } = this.quorum;
     const node = leader ?? process.host.id;
     const since = cache.ref;
     const take = (answer: ReadAnswer | null) => {
-      if (typeof answer === "string" && node === process.host.id) cache.noteRefusedHere();
-      if (answer === null || typeof answer === "string")
-        return ended({ asked, lacksQuorum: answer === "no-quorum" });
+      if (answer === null || typeof answer === "string") return ended(true);
       if (cache.ref !== since) return this.read(ended);
       if ((answer.delta !== null || leader !== null) && cache.take(answer) !== null) this.review();
-      ended(null);
+      ended(false);
     };
     request<RecordsService, ReadAnswer>(
       process,
@@ -107,8 +103,8 @@ export class RecordsClient {
 
   private refresh(ended = () => {}): void {
     this.retryId += 1;
-    this.read((failure) => {
-      const retryMs = this.cache.afterRead(this.quorum, failure);
+    this.read((hasFailed) => {
+      const retryMs = this.cache.afterRead(this.quorum, hasFailed);
       if (retryMs !== null) {
         const id = (this.retryId += 1);
         afterMs(this.process, retryMs, () => {

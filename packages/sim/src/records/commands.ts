@@ -81,9 +81,7 @@ export function issueCommand(
       else answer(outcome);
     });
   };
-  // The real command then goes to the VM's owner, which is not simulated.
-  if (cache.hasOldHosts) return answer("refused");
-  records.read((failure) => (failure !== null || cache.ref === null ? answer("unreachable") : attempt()));
+  records.read((hasFailed) => (hasFailed || !cache.exist ? answer("unreachable") : attempt()));
 }
 
 /** Returns null if the command is refused. */
@@ -170,10 +168,7 @@ function settingsFor(
     case "wait-default":
       return { relocateAfterMs: undefined };
     case "hold":
-      refuseToHold(
-        { node, record },
-        { node: host.id, peers, replications: new Map(), isFirmwareUnsaved: false },
-      );
+      refuseToHold({ node, record }, { node: host.id, replications: new Map(), isFirmwareUnsaved: false });
       return { hold: { id: uuidOf(Math.floor(host.world.nowUs)), node: host.id } };
     case "end-hold":
       return endsHold(record, null) ? { hold: undefined } : null;

@@ -16,13 +16,7 @@ afterEach(() => site.remove());
 async function startSlave(commitFailure?: QuorateError) {
   const config = configFor([2, 4]);
   const [slave, master] = [await site.host(2, config), await site.host(4, config)];
-  const ref = { term: 1, version: 1, writer: "master" };
-  master.readRecords = () => ({
-    term: 1,
-    delta: { ref, origin: null, since: null, entries: [] },
-  });
-  if (commitFailure !== undefined)
-    master.bus.serve("config-distributor", "records-commit", () => Promise.reject(commitFailure));
+  if (commitFailure !== undefined) master.commitRecords = () => Promise.reject(commitFailure);
   slave.readRecords = () => {
     throw new QuorateError("NOT_MASTER", "Node 2 is not the master.", "");
   };
@@ -35,13 +29,38 @@ describe("a command that comes before the quorum-evaluator has published its sta
   it("goes to the master that the evaluator names when asked", async () => {
     const slave = await startSlave();
     slave.answerStatus({ term: 1, number: 1, leader: 4, members: [2, 4], fenced: [], out: false });
-    await expect(slave.components.records.prepare()).resolves.toBe(true);
+    await slave.components.records.prepare();
     expect(slave.components.records.leader).toBe(4);
   });
 
   it("is refused if the evaluator does not answer", async () => {
     const slave = await startSlave();
     await expect(slave.components.records.prepare()).rejects.toMatchObject({ code: "NOT_QUORATE" });
+  });
+});
+
+describe("a command in a cluster that has no records yet", () => {
+  async function newCluster() {
+    const host = await site.host(4, configFor([2, 4]));
+    host.readRecords = () => ({ term: 1, delta: null });
+    host.answerStatus({ term: 1, number: 1, leader: 4, members: [4], fenced: [], out: false });
+    return host;
+  }
+
+  it("waits until the master has created them", async () => {
+    const host = await newCluster();
+    let reads = 0;
+    host.readRecords = () => ((reads += 1) < 5 ? { term: 1, delta: null } : site.records.read());
+    expect(await host.define("vm1", 1)).toMatchObject({ recorded: { node: 4 } });
+  });
+
+  it("is refused if they are not created, and stores nothing on its host", async () => {
+    const host = await newCluster();
+    await expect(host.define("vm1", 1)).rejects.toMatchObject({
+      code: "UNSAFE",
+      message: mentioning("no VM records yet"),
+    });
+    expect(host.components.vmLoop.host.vms).toEqual({});
   });
 });
 

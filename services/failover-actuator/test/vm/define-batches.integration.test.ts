@@ -1,6 +1,6 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { QuorateError, type RecordEntry, type RecordWrite } from "@quorate/contracts";
+import { QuorateError } from "@quorate/contracts";
 import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { configFor, definitionOf, uuidOf, VmSite } from "./support/vm-site.ts";
@@ -22,40 +22,26 @@ async function defineAtOnce(
 ) {
   const config = configFor([2, 4]);
   const [host, master] = [await site.host(2, config), await site.host(4, config)];
-  const entries = new Map<string, RecordEntry>();
   const commits: string[][] = [];
   const files = () =>
     readdirSync(join(host.stateDir, "machines/definitions")).filter((name) => name.endsWith(".xml"));
   const uuids = new Set<string | undefined>();
-  let version = 1;
   let hasHeld = false;
-  const isStale = ({ key, expected }: RecordWrite) => (entries.get(key)?.version ?? 0) !== expected;
-  master.readRecords = () => ({
-    term: 1,
-    delta: {
-      ref: { term: 1, version, writer: "master" },
-      origin: null,
-      since: null,
-      entries: [...entries.values()],
-    },
-  });
-  master.bus.serve("config-distributor", "records-commit", async ({ writes, texts }) => {
+  master.commitRecords = async ({ writes, texts }) => {
     if (!hasHeld) {
       await until("all definitions are staged", () => files().length === xmls.length);
       hasHeld = true;
       return { isConflict: true };
     }
-    if (writes.some(isStale)) return { isConflict: true };
     const names = writes.flatMap(({ key }) => /^vm\/(.*)/.exec(key)?.[1] ?? []);
     const error = refuse(names);
     if (error === "conflict") return { isConflict: true };
     if (error !== null) throw error;
-    version += 1;
-    for (const { key, value, documents } of writes) entries.set(key, { key, value, documents, version });
+    if (site.records.commit({ writes, texts }).isConflict) return { isConflict: true };
     commits.push(names);
     for (const text of texts) uuids.add(/<uuid>[^<]*/.exec(text)?.[0]);
     return { isConflict: false };
-  });
+  };
   await master.bus.request("config-distributor", "records-read", 4, { since: null }, 20_000);
   host.answerStatus({ term: 1, number: 1, leader: 4, members: [2, 4], fenced: [], out: false });
   const results = await Promise.allSettled(xmls.map((xml) => host.define("", 0, xml)));

@@ -1,5 +1,3 @@
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { DEFINITION_LIMIT_BYTES } from "@quorate/contracts";
 import { mentioning, until } from "@quorate/testing";
 import { definitionDigest } from "@quorate/host/resources";
@@ -68,21 +66,6 @@ describe("a definition without a UUID", () => {
     expect(first).toMatch(/^[\da-f-]{36}$/);
     await host.define("vm1", 1, bare.replace("<vcpu>1<", "<vcpu>2<"));
     expect(uuid()).toBe(first);
-  });
-
-  it("gets only one when it is defined twice at the same moment", async () => {
-    const host = await site.host(4, configFor([4]));
-    const bare = definitionOf("vm1", 1).replace(/<uuid>.*<\/uuid>/, "");
-    await Promise.all([
-      host.define("vm1", 1, bare),
-      host.define("vm1", 1, bare.replace("<vcpu>1<", "<vcpu>2<")),
-    ]);
-    const { definition = "" } = host.components.vmLoop.host.vms["vm1"]?.record ?? {};
-    const last = host.components.definitions.peek(definition);
-    const directory = join(host.stateDir, "machines", "definitions");
-    const stored = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
-    const first = stored.find((xml) => !xml.includes(`<vcpu>${last?.parsed.vcpus}<`));
-    expect(first).toContain(`<uuid>${last?.parsed.uuid}</uuid>`);
   });
 });
 
@@ -243,12 +226,11 @@ describe("a VM with another VM's disk", () => {
 describe("VMs of the same name that are defined on several nodes at once", () => {
   const NODES = [2, 4, 8];
 
-  async function definedAtOnce(hasMaster: boolean) {
+  async function definedAtOnce() {
     const hosts: VmHost[] = [];
-    // A definition waits half a token for competing reports, which a busy computer does not deliver in 200 ms.
     const config = configFor(NODES, { tokenMs: 3000 });
     for (const id of NODES) hosts.push(await site.host(id, config));
-    if (hasMaster) for (const host of hosts) host.publishQuorum({ members: NODES, leader: 4 });
+    for (const host of hosts) host.publishQuorum({ members: NODES, leader: 4 });
     const everybodyHeard = () =>
       hosts.every(({ components }) => components.inventory.reports.length === NODES.length);
     await until("everybody has heard of everybody", everybodyHeard);
@@ -260,25 +242,8 @@ describe("VMs of the same name that are defined on several nodes at once", () =>
     return { hosts, ends, digests };
   }
 
-  it("yield one VM without a master: the lowest node wins a tie, and the others are refused and store nothing", async () => {
-    const { hosts, ends, digests } = await definedAtOnce(false);
-    const counting = ends.findIndex(({ status }) => status === "fulfilled");
-    const reasons = ends.flatMap((end) => (end.status === "rejected" ? [String(end.reason)] : []));
-    expect(reasons, reasons.join("\n")).toHaveLength(2);
-    if (reasons.every((reason) => reason.includes("at the same time"))) expect(counting).toBe(0);
-    for (const [index, host] of hosts.entries()) {
-      await until(
-        "all know one",
-        () => host.components.inventory.all()[0]?.record.definition === digests[counting],
-      );
-      if (index === counting) continue;
-      expect(ends[index]).toMatchObject({ reason: { code: "MACHINE_EXISTS" } });
-      await until("it is taken back", () => host.components.vmLoop.host.vms["vm1"]?.saved == null);
-    }
-  });
-
-  it("yield one VM with a master too, and the accepted definition is the one that runs", async () => {
-    const { hosts, ends, digests } = await definedAtOnce(true);
+  it("yield one VM and the accepted definition is the one that runs", async () => {
+    const { hosts, ends, digests } = await definedAtOnce();
     const counting = ends.flatMap(({ status }, index) => (status === "fulfilled" ? digests[index] : []));
     expect(counting).toHaveLength(1);
     await until("it runs", () => hosts.some((host) => host.state("vm1") === "running"));

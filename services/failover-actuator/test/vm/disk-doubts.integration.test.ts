@@ -1,7 +1,6 @@
 /** From a block job that a host reports, through its failure, to the start from the image that was chosen. */
 import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { serveRecords } from "./support/serve-records.ts";
 import { configFor, type VmHost, VmSite } from "./support/vm-site.ts";
 
 const COPY = "nbd:copy 10.99.0.7:10809";
@@ -48,9 +47,7 @@ beforeEach(async () => {
   await site.start();
   const config = configFor([2, 4]);
   [two, four] = [await site.host(2, config), await site.host(4, config)];
-  serveRecords(four, () => [two, four]);
   for (const host of [two, four]) host.publishQuorum({ members: [2, 4], leader: 4 });
-  await until("the records are in use", () => two.components.records.prepare().catch(() => false));
   await two.define("vm1", 1);
   await until("it runs", () => two.isOpen(1) && two.state("vm1") === "running", { details });
 });

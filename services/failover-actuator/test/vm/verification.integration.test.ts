@@ -6,7 +6,6 @@ import { readStateFile, writeStateFile } from "@quorate/runtime";
 import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { DISK_BYTES, MemoryDrbd } from "./support/memory-drbd.ts";
-import { serveRecords } from "./support/serve-records.ts";
 import { configFor, localDefinitionOf, type VmHost, VMS_CONFIG, VmSite } from "./support/vm-site.ts";
 
 const SERVICE = "failover-actuator";
@@ -62,7 +61,6 @@ beforeEach(async () => {
   [disks[0].peer, disks[1].peer] = [disks[1], disks[0]];
   const config = configFor([2, 4]);
   [first, second] = [await site.host(2, config, disks[0]), await site.host(4, config, disks[1])];
-  serveRecords(first, () => [first, second]);
   for (const host of [first, second]) host.publishQuorum({ leader: 2, members: [2, 4] });
   await until("both hosts report", () =>
     [first, second].every(({ components }) => Object.keys(components.vmLoop.cluster.reports).length === 2),

@@ -201,7 +201,7 @@ async function untilReady(bus: Bus): Promise<{ managed: ReadonlySet<string>; hos
     "UNSAFE",
     silent.length > 0
       ? `No VM was restored: node ${silent.join(", node ")} has not reported which VMs run there.`
-      : "No VM was restored: the cluster's VM records are switched on once all hosts run this version.",
+      : "No VM was restored: the cluster has no VM records until every host has answered the master.",
     "See that all hosts run, with libvirt and this version (quorate check). Then repeat the command.",
   );
 }

@@ -93,7 +93,7 @@ async function planPolicy(
           line,
           policies,
           differs: !isInRecord(known, vm, policies),
-          commit: prepareCommand(bus, nodeId, known, line, policies),
+          commit: prepareCommand(bus, nodeId, vm, policies),
         }
       : null;
   const edit = setsRules ? rulesEdit({ vm, typed, clears, vms }, line) : null;

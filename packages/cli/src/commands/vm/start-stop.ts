@@ -126,13 +126,13 @@ async function withdrawRestarts(bus: Bus, nodeId: NodeId, vms: string[]): Promis
 }
 
 /** Ends at the first VM whose command fails. Throws QuorateError. */
-async function sendWanted(bus: Bus, nodeId: NodeId, { known, lines: inOrder }: Selection, wanted: Wanted) {
+async function sendWanted(bus: Bus, nodeId: NodeId, { lines: inOrder }: Selection, wanted: Wanted) {
   // The master holds a VM back only for those whose command it already has.
   const chosen = wanted === "running" ? inOrder : inOrder.toReversed();
   const machines: { vm: string; node: number; wanted: Wanted; pending?: true }[] = [];
   const commands = chosen.map((line) => ({
     ...line,
-    send: prepareCommand(bus, nodeId, known, line, { wanted }),
+    send: prepareCommand(bus, nodeId, line.vm, { wanted }),
   }));
   // A VM that is as wanted gets the command too, because that clears its count of restarts.
   for (const { vm, keeper, send } of commands) {

@@ -9,7 +9,6 @@ import {
   fetchVmKnowledge,
   healthText,
   keptCopiesNotes,
-  type VmKnowledge,
   lostNetwork,
   type VmLine,
   vmLines,
@@ -44,7 +43,6 @@ import {
   type NodeId,
   printable,
   QuorateError,
-  quotedForShell,
   type ReceivedReason,
   type VmMove,
 } from "@quorate/contracts";
@@ -54,7 +52,7 @@ import { deviceRows } from "./device-rows.ts";
 import { diskRows } from "./disk-rows.ts";
 import type { CommandResult } from "../../output.ts";
 import { repeatIfUnanswered } from "../../retry.ts";
-import { relocateAfterText, requireRelocateAfter } from "./relocate-after.ts";
+import { relocateAfterText } from "./relocate-after.ts";
 import { configurationInForce, withBus } from "../config/change.ts";
 import { COMMAND_LIMIT_MS, pendingJson, pendingText, type Recorded } from "./pending.ts";
 import { groupRows, ruleRows } from "../rules/rule-rows.ts";
@@ -178,35 +176,23 @@ export interface Policies {
   readonly relocateAfterMs?: number | null;
 }
 
-/**
- * Checks a command for a VM, and returns the function that sends it: to this node if the cluster's records are in use,
- * or else to the VM's host. On the bus, a command has the released name `machine-wish`.
- */
+/** Returns the function that sends a command for a VM. On the bus, a command has the released name `machine-wish`. */
 export function prepareCommand(
   bus: Bus,
   nodeId: NodeId,
-  { own, master }: VmKnowledge,
-  { vm, node: owner, keeper: recordHolder }: VmLine,
+  vm: string,
   command: Policies & { wanted?: DesiredState },
 ): () => Promise<Recorded> {
-  const asked = own.recorded === undefined ? recordHolder : nodeId;
-  if (own.recorded === undefined && owner !== null && owner !== recordHolder) {
-    throw new QuorateError(
-      "MACHINE_BUSY",
-      `${vm} is being moved from node ${recordHolder} to node ${owner}.`,
-      `Try again when it has arrived: quorate vm show ${quotedForShell(vm)}`,
-    );
-  }
   const { wanted = null, prio = null, move = null, relocateAfterMs } = command;
-  if (typeof relocateAfterMs === "number") requireRelocateAfter((master ?? own).reports);
   const body = { vm, wanted, prio, move, relocateAfterMs, by: issuer() };
   const send = async (isRepeated: boolean) => {
     try {
-      return (await bus.request("failover-actuator", "machine-wish", asked, body, COMMAND_LIMIT_MS)).recorded;
+      return (await bus.request("failover-actuator", "machine-wish", nodeId, body, COMMAND_LIMIT_MS))
+        .recorded;
     } catch (error) {
       const isGone = error instanceof QuorateError && error.code === "MACHINE_UNKNOWN";
-      // The first request has forgotten the VM. Without the cluster's records it may only have left that host.
-      if (isGone && isRepeated && wanted === "undefined" && own.recorded !== undefined) return undefined;
+      // The first request has forgotten the VM.
+      if (isGone && isRepeated && wanted === "undefined") return undefined;
       throw error;
     }
   };
@@ -228,7 +214,7 @@ export async function forgetRecord(paths: NodeDirs, name: string): Promise<Comma
     const known = await fetchNamedVms(bus, nodeId, [name]);
     const line = lineOf(vmLines(known.own, known.master), name);
     const wanted = "undefined";
-    const recorded = await prepareCommand(bus, nodeId, known, line, { wanted })();
+    const recorded = await prepareCommand(bus, nodeId, line.vm, { wanted })();
     const { vm } = line;
     const node = recorded?.node ?? line.keeper;
     const kept = keptCopiesNotes(line);

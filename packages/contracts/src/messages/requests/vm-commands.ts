@@ -18,10 +18,7 @@ import { answer, verb, OptionalIssuerSchema } from "./verb.ts";
 
 const DesiredStateSchema = z.enum(["running", "stopped", "undefined"]);
 
-/**
- * The outcome of a command that a quorum has stored. It is missing if the cluster's records are not in use, in which
- * case the VM's host took the command directly.
- */
+/** The outcome of a command that a quorum has stored. It is missing if there was nothing to store. */
 const RecordedCommandSchema = z
   .object({
     /** The host that stores the VM's record. */
@@ -49,14 +46,9 @@ export const VM_COMMANDS = {
       undefine: z.boolean().optional(),
       /** The master chooses the host for a new VM's first start. */
       anywhere: z.boolean().optional(),
-      /**
-       * The host for a new VM, if it is not the one that receives the request. This requires the cluster's records.
-       */
+      /** The host for a new VM, if it is not the one that receives the request. */
       node: NodeIdSchema.optional(),
-      /**
-       * Set when restoring a backup: the VM must be new, and gets these policies. This requires the cluster's
-       * records.
-       */
+      /** Set when restoring a backup: the VM must be new, and gets these policies. */
       restored: VmRecordSchema.pick({ move: true, relocateAfterMs: true }).optional(),
       /** With `restored`: the VM's UEFI variables and TPM state. */
       firmware: FirmwareContentsSchema.optional(),

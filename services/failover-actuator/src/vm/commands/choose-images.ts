@@ -21,7 +21,6 @@ import {
   recordCommand,
   type ReplicaDeps,
   replicaIfNeeded,
-  requireRecords,
 } from "./record-command.ts";
 
 type ChoiceDeps = BasisDeps &
@@ -40,7 +39,7 @@ interface Choice {
 
 /** Throws QuorateError. */
 export async function chooseImages(deps: ChoiceDeps, { vm, images, by }: Choice) {
-  requireRecords(await deps.records.prepare());
+  await deps.records.prepare();
   const replica = await replicaIfNeeded(deps);
   await recordCommand(deps, "definition", async () => {
     const { stored, desired: before, current } = basisOf(deps, vm, replica);

@@ -1,4 +1,4 @@
-/** Writes a definition to this host's own records: for a running VM that is adopted, or while the cluster has no records. */
+/** Writes the definition of a running VM that is adopted to this host's own records, before a quorum stores it. */
 import { QuorateError, type VmRecord } from "@quorate/contracts";
 import { domainStateOf, failoverAfterDefinition, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
 import { hotpluggedDevices, type Hypervisor } from "@quorate/host";

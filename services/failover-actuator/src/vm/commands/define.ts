@@ -4,7 +4,7 @@ import { desiredOf } from "@quorate/core-vm";
 import { type Hypervisor, migrationWarnings, ownUserWarnings } from "@quorate/host";
 import { refuseRejected } from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
-import { refuseClash, refuseRival } from "./clashes.ts";
+import { refuseRival } from "./clashes.ts";
 import { type AdoptDeps, decideDefinition, type DefinitionCommand, recordAdopted } from "./cluster-define.ts";
 import { defineLocally, type LocalDeps } from "./define-locally.ts";
 import {
@@ -17,7 +17,7 @@ import {
 import { type BatchDeps, DefinitionBatches } from "./definition-batches.ts";
 import { changesOf, type DefinitionContext } from "./definition-changes.ts";
 import { readOtherVms } from "./other-vms.ts";
-import { confirmation, type ReplicaDeps, replicaIfNeeded, requireRecords } from "./record-command.ts";
+import { confirmation, type ReplicaDeps, replicaIfNeeded } from "./record-command.ts";
 import {
   definitionStager,
   knownRecord,
@@ -57,8 +57,8 @@ export class Definer {
   /** Two definitions that were checked at the same time would not be checked against each other. */
   readonly #commitQueue = serialQueue();
   readonly #batches: DefinitionBatches;
-  readonly #prepare: () => Promise<boolean>;
-  readonly #prefetch: () => Promise<Omit<DefinitionContext, "isShared">>;
+  readonly #prepare: () => Promise<void>;
+  readonly #prefetch: () => Promise<DefinitionContext>;
   /** The number of requests that may yet join the next batch. */
   #arriving = 0;
 
@@ -71,15 +71,14 @@ export class Definer {
     this.#prefetch = coalesced(async () => {
       const [autostarting, replica] = await Promise.all([
         deps.hypervisor.autostarting(),
-        deps.records.isInUse ? replicaIfNeeded(deps) : deps.replicas.records(),
+        replicaIfNeeded(deps),
       ]);
-      return { autostarting, replica: replica ?? [] };
+      return { autostarting, replica };
     });
   }
 
   /**
-   * Resolves when a quorum has stored the definition. Without the cluster's records, it resolves when the definition is
-   * on this host's disk and has been reported to the others.
+   * Resolves when a quorum has stored the definition.
    * Throws QuorateError. Unless that is REQUEST_TIMEOUT, nothing has changed then: no file is left, and the packet
    * filter and libvirt's autostart are as before.
    */
@@ -102,14 +101,14 @@ export class Definer {
           this.#arriving -= 1;
         },
       );
-      const { isShared, replica } = context;
+      const { replica } = context;
       const { name: vm } = first.parsed;
       // Adopting and restoring are only for new VMs, so they go on to their refusal.
       if (changes.length === 0 && request.running !== true && request.restored === undefined)
-        return { ...answerFor(first), ...(await earlierCommand(deps, vm, isShared)), changes };
+        return { ...answerFor(first), ...(await earlierCommand(deps, vm)), changes };
       await refusePacemakerVm(deps, vm);
       const hasAutostart = context.autostarting.includes(vm);
-      if (isShared && request.running !== true) {
+      if (request.running !== true) {
         const submission = { request, staged: first, stageAgain: stage, hasAutostart, replica };
         const { entry, staged } = await this.#batches.commit(submission);
         request.committed?.(entry, staged.xml);
@@ -124,7 +123,7 @@ export class Definer {
       all.pop()?.settle(true);
       await gateAcceptedVms(deps, [known.parsed]);
       // A running VM gets its host's record before the cluster's, or the master would take it for a stray instance.
-      if (isShared) await recordAdopted(deps, vm);
+      await recordAdopted(deps, vm);
       return { ...answerFor(known, doubts), changes };
     } finally {
       for (const each of all) each.settle(isReferenced(deps, each));
@@ -134,17 +133,14 @@ export class Definer {
   /** Returns what `define` would change, and changes nothing. Throws QuorateError if the definition would be refused. */
   async check(request: DefinitionCommand) {
     const deps = this.#deps;
-    const isShared = await this.#prepare();
-    if (request.node !== undefined) requireRecords(isShared);
+    await this.#prepare();
     const prefetched = await this.#prefetch();
     const known = await this.#stage(request.xml, false);
     try {
-      const changes = await changesOf(deps, request, known, { ...prefetched, isShared });
+      const changes = await changesOf(deps, request, known, prefetched);
       const doubts = await askLibvirt(deps, request, known, changes);
       if (changes.length > 0) {
-        if (isShared)
-          await decideDefinition(deps, request, known, await readOtherVms(deps, prefetched.replica));
-        else await refuseClash(deps, known.parsed, prefetched.replica);
+        await decideDefinition(deps, request, known, await readOtherVms(deps, prefetched.replica));
         await refuseForInstance(deps, known.parsed, knownRecord(deps, known.parsed.name));
       }
       const replaces = changes.includes("definition") ? await replacedParts(deps, known.parsed) : [];
@@ -157,13 +153,11 @@ export class Definer {
   /** Stages the definition, and finds out what it would change. */
   async #examine(request: DefineRequest, stage: () => Promise<Staged>) {
     const deps = this.#deps;
-    const isShared = await this.#prepare();
-    if (request.node !== undefined || request.restored !== undefined) requireRecords(isShared);
+    await this.#prepare();
     const { vms } = deps.vmLoop.host;
-    const [prefetched, first] = await bothSettled(this.#prefetch(), stage());
+    const [context, first] = await bothSettled(this.#prefetch(), stage());
     const { name: vm } = first.parsed;
     await poll(() => !hasJustEnded(deps, vm), ENDED_WAIT);
-    const context = { ...prefetched, isShared };
     const changes = await changesOf(deps, request, first, context);
     const doubts = await askLibvirt(deps, request, first, changes);
     return { context, first, changes, doubts, ownBefore: vms[vm]?.record?.definition };
@@ -197,8 +191,8 @@ async function askLibvirt(
 }
 
 /** A repeated command reports the outcome of the first one, which the VM's host may still not have confirmed. */
-async function earlierCommand(deps: DefineDeps, vm: string, isShared: boolean) {
-  const desired = isShared ? desiredOf(deps.records.desired, vm) : undefined;
+async function earlierCommand(deps: DefineDeps, vm: string) {
+  const desired = desiredOf(deps.records.desired, vm);
   return desired === undefined ? {} : { recorded: await confirmation(deps, desired) };
 }
 

@@ -17,8 +17,8 @@ import {
   undoIfRefused,
 } from "./define-on-host.ts";
 import { type OtherVms, type OtherVmsDeps, readOtherVms, ResourceIndex, vmsNear } from "./other-vms.ts";
-import { type CommitDeps, recordWrites } from "./record-command.ts";
-import { knownRecord, type KnownRecordDeps, type Staged } from "./stage-definition.ts";
+import { type BasisDeps, type CommitDeps, recordWrites } from "./record-command.ts";
+import { knownRecord, type Staged } from "./stage-definition.ts";
 
 /** A batch is closed at this many characters of XML, which is well below the limit of one message. */
 const BATCH_TEXT_LIMIT = 1_000_000;
@@ -29,7 +29,7 @@ export type BatchDeps = DecideDeps &
   OtherVmsDeps &
   CommitDeps &
   HostDeps &
-  KnownRecordDeps & { readonly firmware: Pick<FirmwareSync, "adopt" | "restore"> };
+  BasisDeps & { readonly firmware: Pick<FirmwareSync, "adopt" | "restore"> };
 
 export interface Submission {
   readonly request: DefinitionCommand & { readonly firmware?: readonly FirmwareContent[] | undefined };

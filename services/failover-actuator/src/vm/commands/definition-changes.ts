@@ -1,5 +1,5 @@
 import { type DefinitionChange, type NodeId, QuorateError, type VmId } from "@quorate/contracts";
-import { isDone, settingsAfter, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
+import { isDone, settingsAfter, type StoredRecord } from "@quorate/core-vm";
 import { isSameDefinition } from "@quorate/host";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions, KnownDefinition } from "../inventory/definitions.ts";
@@ -7,15 +7,12 @@ import type { DefinitionCommand } from "./cluster-define.ts";
 import { type BasisDeps, basisOf } from "./record-command.ts";
 
 export interface ChangesDeps extends BasisDeps {
-  readonly vmLoop: Pick<VmsLoop, "host">;
   readonly records: Pick<ClusterRecords, "desired" | "hasDefinition">;
   readonly definitions: Pick<Definitions, "find">;
   readonly otherNodes: () => NodeId[];
 }
 
 export interface DefinitionContext {
-  /** Whether commands go through the cluster's records. */
-  readonly isShared: boolean;
   /** The domains that this host's libvirt starts at boot. */
   readonly autostarting: readonly string[];
   readonly replica: readonly StoredRecord[];
@@ -32,7 +29,7 @@ export async function changesOf(
   const record = commandedRecord(deps, vm, context);
   if (record === null || record.wanted === "undefined") return ["new"];
   // Defining a VM again is the remedy for a lost text, so the records must get it even if its digest is known.
-  const isStored = !context.isShared || deps.records.hasDefinition(vm, record.definition);
+  const isStored = deps.records.hasDefinition(vm, record.definition);
   const acceptsNoFailover = basedOn === undefined && record.failoverEnded === true && !record.gated;
   const isSame = isStored && !acceptsNoFailover && (await hasSameText(deps, record.definition, known));
   return [
@@ -44,12 +41,7 @@ export async function changesOf(
 }
 
 /** The VM's record as it will be once its host has carried out all commands. */
-function commandedRecord(deps: ChangesDeps, vm: VmId, { isShared, replica }: DefinitionContext) {
-  if (!isShared) {
-    // Without the cluster's records, only the VM's own host knows its last command.
-    const newest = deps.inventory.ofVm(vm, "record", replica);
-    return newest?.node === deps.vmLoop.host.config.node ? newest.record : null;
-  }
+function commandedRecord(deps: ChangesDeps, vm: VmId, { replica }: DefinitionContext) {
   const { stored, desired, current } = basisOf(deps, vm, replica);
   if (current === undefined) return null;
   if (desired === undefined || isDone(stored, desired)) return current.record;

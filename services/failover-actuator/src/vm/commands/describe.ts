@@ -9,7 +9,7 @@ import { describeHost, type HostDeps } from "./describe-host.ts";
 
 interface DescribeDeps extends HostDeps {
   readonly vmLoop: Pick<VmsLoop, "host" | "cluster" | "master" | "inventory">;
-  readonly records: Pick<ClusterRecords, "isInUse">;
+  readonly records: Pick<ClusterRecords, "exist">;
   readonly definitions: Pick<Definitions, "peek">;
   readonly offers: Pick<OfferWatch, "summary" | "notesOf">;
   readonly portals: Pick<PortalWatch, "notes" | "problems">;
@@ -26,7 +26,7 @@ export function describe(deps: DescribeDeps, filter: VmFilter | undefined) {
   const { host, inventory } = vmLoop;
   const { answer, vms, newest } = describeVms(vmLoop, {
     filter,
-    usesRecords: deps.records.isInUse,
+    usesRecords: deps.records.exist,
     isObstacle,
   });
   const isSelected = ({ vm }: { vm: string }) => vms?.has(vm) !== false;

@@ -16,8 +16,8 @@ import {
 type CommandDeps = BasisDeps &
   ReplicaDeps &
   CommitDeps & {
-    readonly vmLoop: Pick<VmsLoop, "host" | "toHost">;
-    readonly inventory: Pick<Inventory, "find" | "reports">;
+    readonly vmLoop: Pick<VmsLoop, "host">;
+    readonly inventory: Pick<Inventory, "reports">;
     readonly records: Pick<ClusterRecords, "prepare" | "hasDefinition">;
     readonly definitions: Pick<Definitions, "text">;
   };
@@ -34,10 +34,7 @@ interface Command {
   readonly by?: Issuer | undefined;
 }
 
-/**
- * Stores a command that starts, stops or forgets a VM, or sets its policies.
- * Without the cluster's records, this works only on the VM's own host.
- */
+/** Stores a command that starts, stops or forgets a VM, or sets its policies. */
 export async function acceptCommand(deps: CommandDeps, vm: VmId, command: Command) {
   const { wanted, prio, move, relocateAfterMs, firstNode, by = null } = command;
   const mayBoot = wanted === "running" && command.onlyByTool === undefined;
@@ -50,17 +47,7 @@ export async function acceptCommand(deps: CommandDeps, vm: VmId, command: Comman
     ...(command.onlyByTool === true && { onlyByTool: command.onlyByTool }),
     ...(mayBoot && deps.vmLoop.host.config.followsTools === true && { mayHaveBooted: true as const }),
   };
-  if (!(await deps.records.prepare())) {
-    const {
-      placement: _placement,
-      revision: _revision,
-      released: _released,
-      ...stored
-    } = ownRecord(deps, vm);
-    refuseSecondInstance(deps, stored, wanted);
-    deps.vmLoop.toHost({ kind: "define", record: { ...stored, ...settings }, by });
-    return {};
-  }
+  await deps.records.prepare();
   const replica = await replicaIfNeeded(deps);
   const [entry] = await recordCommand(deps, "command", async () => {
     const { stored, desired: before, current } = basisOf(deps, vm, replica);
@@ -74,15 +61,6 @@ export async function acceptCommand(deps: CommandDeps, vm: VmId, command: Comman
 
 export function unknownVm(vm: VmId): QuorateError {
   return new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
-}
-
-function ownRecord({ inventory, vmLoop: { host } }: CommandDeps, vm: VmId): VmRecord {
-  const found = inventory.find(vm);
-  const record = host.vms[vm]?.record ?? null;
-  if (found === undefined || found.record.wanted === "undefined") throw unknownVm(vm);
-  if (record !== null && found.node === host.config.node) return record;
-  const message = `${vm} belongs to node ${found.node}, not to this one.`;
-  throw new QuorateError("MACHINE_UNKNOWN", message, "See: quorate vm list");
 }
 
 function refuseSecondInstance(

@@ -1,5 +1,5 @@
 /** The requests of `vm hold` (ADR 79). */
-import type { Issuer, NodeId } from "@quorate/contracts";
+import type { Issuer } from "@quorate/contracts";
 import { afterCommand, type StoredRecord, type VmsLoop, endsHold, refuseToHold } from "@quorate/core-vm";
 import type { DiskHolds } from "@quorate/host/resources";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
@@ -14,7 +14,6 @@ import {
   recordWrites,
   type ReplicaDeps,
   replicaIfNeeded,
-  requireRecords,
 } from "./record-command.ts";
 
 type Deps = BasisDeps &
@@ -25,7 +24,6 @@ type Deps = BasisDeps &
     readonly definitions: Pick<Definitions, "text">;
     readonly firmware: Pick<FirmwareSync, "ofDigest" | "isFailing">;
     readonly holds: Pick<DiskHolds, "requireSupport" | "launcher">;
-    otherNodes(): NodeId[];
   };
 
 interface HoldCommand {
@@ -37,7 +35,7 @@ interface HoldCommand {
 
 /** Resolves when a quorum has stored the change. Throws QuorateError. */
 export async function changeHold(deps: Deps, { vm, action, id, by }: HoldCommand) {
-  requireRecords(await deps.records.prepare());
+  await deps.records.prepare();
   const replica = await replicaIfNeeded(deps);
   const hold = action === "begin" && id !== null ? { id, node: deps.vmLoop.host.config.node } : undefined;
   const writes = await recordWrites(deps, "command", async () => {
@@ -58,11 +56,10 @@ export function holdLauncher({ holds, records, vmLoop }: Deps, vm: string, id: s
   return { launcher: holds.launcher(vm, id, copyPaths) };
 }
 
-function refuseToBegin({ holds, firmware, vmLoop, records, otherNodes }: Deps, current: StoredRecord): void {
+function refuseToBegin({ holds, firmware, vmLoop, records }: Deps, current: StoredRecord): void {
   holds.requireSupport();
   refuseToHold(current, {
     node: vmLoop.host.config.node,
-    peers: { nodes: otherNodes(), reports: vmLoop.cluster.reports },
     replications: records.replications,
     isFirmwareUnsaved: firmware.isFailing(firmware.ofDigest(current.record.definition)?.uuid ?? ""),
   });

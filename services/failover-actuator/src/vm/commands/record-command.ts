@@ -76,16 +76,6 @@ export async function replicaIfNeeded({ vmLoop, replicas }: ReplicaDeps): Promis
   return nodes.every(isKnown) ? [] : ((await replicas.records()) ?? []);
 }
 
-/** Throws QuorateError unless the cluster's records are in use, for commands that cannot work without them. */
-export function requireRecords(isInUse: boolean): void {
-  if (isInUse) return;
-  throw new QuorateError(
-    "UNSAFE",
-    "This command needs the cluster's VM records, which are switched on once all hosts run this version. Nothing was changed.",
-    "Start all hosts and upgrade them: quorate upgrade",
-  );
-}
-
 /** Why a released VM that still has its process can be neither adopted nor defined. */
 export function releasedError({ node, record: { vm } }: StoredRecord): QuorateError {
   const hint = `To manage it again: quorate vm release --undo ${quotedForShell(vm)}`;

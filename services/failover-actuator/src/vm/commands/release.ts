@@ -24,7 +24,7 @@ import type { ToolStarts } from "../libvirt-tools/tool-starts.ts";
 import { unreplicate, type UnreplicateDeps } from "../replication/unreplicate.ts";
 import { filesOfOthers } from "../storage/others-files.ts";
 import { unknownVm } from "./desired-state.ts";
-import { basisOf, confirmation, recordCommand, requireRecords } from "./record-command.ts";
+import { basisOf, confirmation, recordCommand } from "./record-command.ts";
 
 type Deps = UnreplicateDeps & {
   readonly vmLoop: Pick<VmsLoop, "host" | "cluster">;
@@ -48,7 +48,7 @@ interface ReleaseCommand {
 /** Repeating a release completes one that was interrupted. Throws QuorateError. */
 export async function answerRelease(deps: Deps, command: ReleaseCommand) {
   const { vm, action } = command;
-  requireRecords(await deps.records.prepare());
+  await deps.records.prepare();
   const record = ownRecord(deps, vm);
   const { parsed } = await deps.definitions.get(
     record.started?.definition ?? record.definition,

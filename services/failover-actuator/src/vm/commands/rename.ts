@@ -22,7 +22,6 @@ import {
   recordCommand,
   type ReplicaDeps,
   replicaIfNeeded,
-  requireRecords,
 } from "./record-command.ts";
 import { unknownVm } from "./desired-state.ts";
 
@@ -39,7 +38,7 @@ export type RenameDeps = DecideDeps &
 /** Forgets the old name and defines the new one in a single commit, so that no interruption leaves both or neither. */
 export async function renameVm(deps: RenameDeps, request: { vm: VmId; to: VmId; by?: Issuer | undefined }) {
   const { vm, to, by = null } = request;
-  requireRecords(await deps.records.prepare());
+  await deps.records.prepare();
   const replica = await replicaIfNeeded(deps);
   const isGone = (name: VmId) =>
     (basisOf(deps, name, replica).current?.record.wanted ?? "undefined") === "undefined";

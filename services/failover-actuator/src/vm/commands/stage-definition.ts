@@ -13,13 +13,9 @@ import type { VmStorage } from "../storage/vm-storage.ts";
 import { partsOf } from "./export.ts";
 import { type BasisDeps, basisOf } from "./record-command.ts";
 
-export interface KnownRecordDeps extends BasisDeps {
-  readonly vmLoop: Pick<VmsLoop, "host">;
-  readonly records: Pick<ClusterRecords, "desired" | "isInUse">;
-}
-
-export type StageDeps = KnownRecordDeps &
+export type StageDeps = BasisDeps &
   PortMarksDeps & {
+    readonly vmLoop: Pick<VmsLoop, "host">;
     readonly records: Pick<ClusterRecords, "replications">;
     readonly definitions: Pick<Definitions, "complete" | "read" | "withConfig" | "stage" | "find" | "get">;
     readonly hypervisor: Pick<Hypervisor, "resources">;
@@ -85,12 +81,9 @@ export async function replacedParts(deps: StageDeps, parsed: VmDefinition): Prom
   return before === null ? [] : lostParts(partsOf(before), partsOf(parsed)).map(printable);
 }
 
-/** The record that a new definition of this name changes. Without the cluster's records that is only ever this host's. */
-export function knownRecord(deps: KnownRecordDeps, vm: string): VmRecord | null {
-  const record = deps.records.isInUse
-    ? basisOf(deps, vm, []).current?.record
-    : deps.vmLoop.host.vms[vm]?.record;
-  return record ?? null;
+/** The record that a new definition of this name changes. */
+export function knownRecord(deps: BasisDeps, vm: string): VmRecord | null {
+  return basisOf(deps, vm, []).current?.record ?? null;
 }
 
 /** Returns the UUID for a definition that has none: the VM's current UUID, or a random one for a new VM. */

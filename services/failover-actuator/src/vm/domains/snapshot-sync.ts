@@ -26,7 +26,10 @@ import type { Baselines } from "./baselines.ts";
 interface Deps {
   readonly hypervisor: Pick<Hypervisor, "resources">;
   readonly persistent: Pick<PersistentDomains, "catalog" | "redefine" | "forget" | "deleteIfBroken">;
-  readonly records: Pick<ClusterRecords, "prepare" | "basis" | "catalogOf" | "commitCatalog" | "definition">;
+  readonly records: Pick<
+    ClusterRecords,
+    "readLatest" | "basis" | "catalogOf" | "commitCatalog" | "definition"
+  >;
   readonly baselines: Baselines;
   logReason(reason: Reason): void;
 }
@@ -49,7 +52,7 @@ export class SnapshotSync {
     const local = await persistent.catalog(domain.uuid);
     const [before, catalog] = [baselines.of(domain).catalog, baselineOf(local)];
     if (isSameJson(before, catalog)) return local;
-    await records.prepare();
+    await records.readLatest();
     const { basis } = records;
     const stored = await this.#stored(domain);
     const { entries, current } = mergeCatalogs(stored, before, local);

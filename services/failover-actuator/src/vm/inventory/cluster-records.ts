@@ -14,7 +14,6 @@ import {
   type CommitKind,
   type DesiredVms,
   type DesiredWrite,
-  type FailedRead,
   type Mastership,
   type RecordsAnswer,
   type RecordsBasis,
@@ -30,6 +29,8 @@ const READ_LIMIT_MS = 3000;
 const COMMIT_LIMIT_MS = 6500;
 /** A master that has no records asks the silent members again after two seconds. */
 const UNSURE_WAIT = { everyMs: 100, limitMs: 2500 };
+/** The master of a new cluster creates the records once every host has answered, and asks them every two seconds. */
+const CREATION_WAIT = { everyMs: 100, limitMs: 5000 };
 
 export type { DesiredWrite };
 
@@ -74,9 +75,8 @@ export class ClusterRecords {
     return this.#quorum.leader;
   }
 
-  /** Whether commands go through the records, according to the cache. */
-  get isInUse(): boolean {
-    return this.#cache.isInUse;
+  get exist(): boolean {
+    return this.#cache.exist;
   }
 
   requireBeforePlacing(): void {
@@ -99,15 +99,22 @@ export class ClusterRecords {
     clearTimeout(this.#retry);
   }
 
-  /**
-   * Refreshes the cache before a command, and returns whether commands go through the records. Throws QuorateError if
-   * they do and no master answers.
-   */
-  async prepare(): Promise<boolean> {
-    if (this.#cache.hasOldHosts) return false;
+  /** Refreshes the cache before a command. Throws QuorateError if no master answers, or if there are no records yet. */
+  async prepare(): Promise<void> {
+    if ((await poll(() => this.readLatest(), CREATION_WAIT)) !== null) return;
+    if (this.#quorum.leader === null) throw this.#noAnswer();
+    throw new QuorateError(
+      "UNSAFE",
+      "The cluster has no VM records yet, because not every host has answered the master. Nothing was changed.",
+      "See which hosts are missing: quorate status. Start or remove them, then try again.",
+    );
+  }
+
+  /** Refreshes the cache, and returns whether the records exist. Throws QuorateError if no master answers. */
+  async readLatest(): Promise<boolean> {
     if (this.#quorum.leader === null) await this.#askForMaster();
     try {
-      if ((await poll(() => this.#read(), UNSURE_WAIT)) !== null) return this.#cache.ref !== null;
+      if ((await poll(() => this.#read(), UNSURE_WAIT)) !== null) return this.#cache.exist;
       throw new QuorateError(
         "NOT_QUORATE",
         "Too few hosts answer the master, so no quorum can store the command. Nothing was changed.",
@@ -115,16 +122,19 @@ export class ClusterRecords {
       );
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      const { leader } = this.#quorum;
-      if (error.code === "NOT_QUORATE") throw error;
-      throw new QuorateError(
-        "NOT_QUORATE",
-        leader === null
-          ? "This node has no master at present, so no quorum can store the command. Nothing was changed."
-          : `The master, node ${leader}, does not answer, so no quorum can store the command. Nothing was changed.`,
-        "See which nodes are missing: quorate status. Then try again.",
-      );
+      throw error.code === "NOT_QUORATE" ? error : this.#noAnswer();
     }
+  }
+
+  #noAnswer(): QuorateError {
+    const { leader } = this.#quorum;
+    return new QuorateError(
+      "NOT_QUORATE",
+      leader === null
+        ? "This node has no master at present, so no quorum can store the command. Nothing was changed."
+        : `The master, node ${leader}, does not answer, so no quorum can store the command. Nothing was changed.`,
+      "See which nodes are missing: quorate status. Then try again.",
+    );
   }
 
   isUnreadable(vm: VmId): boolean {
@@ -237,15 +247,14 @@ export class ClusterRecords {
 
   async #refresh(): Promise<void> {
     clearTimeout(this.#retry);
-    const asked = this.#quorum;
-    let failure: FailedRead | null = null;
+    let hasFailed = false;
     try {
       await this.#read();
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      failure = { asked, lacksQuorum: error.code === "NOT_QUORATE" };
+      hasFailed = true;
     }
-    const retryMs = this.#isClosed ? null : this.#cache.afterRead(this.#quorum, failure);
+    const retryMs = this.#isClosed ? null : this.#cache.afterRead(this.#quorum, hasFailed);
     if (retryMs === null) return;
     clearTimeout(this.#retry);
     this.#retry = setTimeout(() => void this.#refresh(), retryMs);
@@ -266,17 +275,11 @@ export class ClusterRecords {
     const { bus } = this.#options;
     const node = leader ?? bus.nodeId;
     const since = this.#cache.ref;
-    try {
-      const answer = await bus.request(SERVICE, "records-read", node, { since }, READ_LIMIT_MS);
-      // A read from another master has changed the cache meanwhile, so the delta no longer applies.
-      if (this.#cache.ref !== since) return await this.#readFrom(this.#quorum);
-      if (answer.delta !== null || leader !== null) this.#take(answer);
-      return !this.#cache.distrusts(answer);
-    } catch (error) {
-      const isRefused = error instanceof QuorateError && ["NOT_MASTER", "NOT_QUORATE"].includes(error.code);
-      if (isRefused && node === bus.nodeId) this.#cache.noteRefusedHere();
-      throw error;
-    }
+    const answer = await bus.request(SERVICE, "records-read", node, { since }, READ_LIMIT_MS);
+    // A read from another master has changed the cache meanwhile, so the delta no longer applies.
+    if (this.#cache.ref !== since) return await this.#readFrom(this.#quorum);
+    if (answer.delta !== null || leader !== null) this.#take(answer);
+    return answer.isUnsure !== true;
   }
 
   #take(answer: RecordsAnswer): void {

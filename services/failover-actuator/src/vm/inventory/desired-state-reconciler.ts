@@ -22,7 +22,7 @@ interface Deps {
   readonly vmLoop: Pick<VmsLoop, "host" | "cluster" | "inventory" | "toHost">;
   readonly records: Pick<
     ClusterRecords,
-    "isInUse" | "basis" | "desired" | "hasDefinition" | "isUnreadable" | "commit"
+    "exist" | "basis" | "desired" | "hasDefinition" | "isUnreadable" | "commit"
   >;
   readonly definitions: Definitions;
   readonly ruleset: Pick<GateRuleset, "addVm">;

@@ -19,7 +19,6 @@ import {
   recordCommand,
   type ReplicaDeps,
   replicaIfNeeded,
-  requireRecords,
 } from "../commands/record-command.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { type Definitions, type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
@@ -44,7 +43,7 @@ export interface Subject extends CommandSubject {
 
 /** Reads the cluster's records anew. Throws QuorateError. */
 export async function subjectOf(deps: SubjectDeps, vm: VmId): Promise<Subject> {
-  requireRecords(await deps.records.prepare());
+  await deps.records.prepare();
   const replica = await replicaIfNeeded(deps);
   const { current } = basisOf(deps, vm, replica);
   if (current === undefined || current.record.wanted === "undefined") throw unknownVm(vm);

@@ -1,5 +1,4 @@
 import type { FeatureInUse } from "@quorate/contracts";
-import { recordsInUse } from "../commands/records-in-use.ts";
 import { namesWithSpacesInUse } from "../compat/blank-names.ts";
 import { doubtsInUse } from "../compat/disk-doubts.ts";
 import { holdsInUse } from "../compat/disk-holds.ts";
@@ -19,7 +18,6 @@ export function featuresInUse(components: VmComponents): FeatureInUse[] {
   const { inventory, definitions } = components;
   return [
     ...namesWithSpacesInUse(inventory),
-    ...recordsInUse(components.vmLoop.cluster, inventory),
     ...gatedPortsInUse(components),
     ...webServersInUse(components),
     ...reservedLunsInUse(definitions.storageConfig),

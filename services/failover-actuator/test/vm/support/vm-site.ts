@@ -4,6 +4,9 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   type RecordsDelta,
+  RecordsNoticeSchema,
+  type RecordWrite,
+  vmSubject,
   type ClusterConfig,
   type GrantMessage,
   receivedCode,
@@ -46,6 +49,7 @@ import { memoryDirectory, until } from "@quorate/testing";
 import type { VmComponents } from "../../../src/vm/wiring/components.ts";
 import { VmSubsystemController } from "../../../src/vm/subsystem-controller.ts";
 import type { MemoryDrbd } from "./memory-drbd.ts";
+import { SiteRecords } from "./site-records.ts";
 
 export const TOKEN_MS = 400;
 /** Ends a test whose request is never answered. It is no bound on speed, because these tests run in parallel. */
@@ -124,6 +128,7 @@ export interface QuorumState {
 export class VmSite {
   /** The directory is in memory, because a slow fsync would outlast the short leases of these hosts. */
   readonly directory = memoryDirectory("quorate-machines-");
+  readonly records = new SiteRecords();
   readonly #hosts: VmHost[] = [];
   #url = "";
   #nats: ChildProcess | undefined;
@@ -145,7 +150,7 @@ export class VmSite {
   }
 
   async host(id: NodeId, config: ClusterConfig, drbd?: MemoryDrbd): Promise<VmHost> {
-    const host = new VmHost(id, config, join(this.directory, String(id)), this.#url);
+    const host = new VmHost(id, config, join(this.directory, String(id)), this.#url, this.records);
     host.drbd = drbd;
     this.#hosts.push(host);
     await host.open();
@@ -185,17 +190,17 @@ export class VmHost {
   /** Without it, the host has the real driver and no copies. */
   drbd: MemoryDrbd | undefined;
   controller!: VmSubsystemController;
-  /** Plays this host's config-distributor, by default in a cluster that has no records yet. */
-  readRecords: () => { term: number; delta: RecordsDelta | null } = () => ({
-    term: this.#quorumState?.term ?? 0,
-    delta: null,
-  });
+  /** These two play this host's config-distributor. */
+  readRecords = (): { term: number; delta: RecordsDelta | null } => this.#records.read();
+  commitRecords = async (commit: { writes: RecordWrite[]; texts: string[] }) => this.#records.commit(commit);
+  readonly #records: SiteRecords;
   #quorumState: QuorumState | null = null;
   #fencedAtUs = 0;
   #publisher: NodeJS.Timeout | undefined;
 
-  constructor(id: NodeId, config: ClusterConfig, directory: string, url: string) {
+  constructor(id: NodeId, config: ClusterConfig, directory: string, url: string, records: SiteRecords) {
     this.id = id;
+    this.#records = records;
     this.config = config;
     this.root = join(directory, "root");
     this.firmwareDisk = new FirmwareDisk({ nowUs: monotonicUs }, this.root);
@@ -213,6 +218,14 @@ export class VmHost {
       logger: createLogger({ service: "test", node: id, level: "silent" }),
     });
     this.bus.serve("config-distributor", "records-read", () => this.readRecords());
+    this.bus.serve("config-distributor", "records-documents", ({ digests }) => ({
+      texts: records.textsOf(digests),
+    }));
+    this.bus.serve("config-distributor", "records-commit", async (commit) => {
+      const answer = await this.commitRecords(commit);
+      this.bus.publish(vmSubject(CLUSTER, id, "records"), RecordsNoticeSchema, { ref: records.ref });
+      return answer;
+    });
   }
 
   /** Opens the subsystem, as at the start of the process. The fake host's state survives across calls. */
@@ -358,6 +371,7 @@ export class VmHost {
       out: false,
     };
     this.#quorumState = { ...before, ...change };
+    this.#records.term = Math.max(this.#records.term, this.#quorumState.term);
     if (this.#quorumState.fenced.length > 0 && before.fenced.length === 0) this.#fencedAtUs = monotonicUs();
     const send = () => {
       if (this.#quorumState !== null) this.#send(this.#quorumState);
