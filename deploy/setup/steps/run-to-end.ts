@@ -1,6 +1,6 @@
 // Runs a program in the foreground with this process's stdin, stdout and stderr, and forwards signals to it.
 import { spawn } from "node:child_process";
-import { constants } from "node:os";
+import { convertProcessSignalToExitCode } from "node:util";
 import { SetupStop } from "./report.ts";
 
 const forwarded = ["SIGINT", "SIGTERM", "SIGHUP", "SIGWINCH"] as const;
@@ -34,7 +34,7 @@ export async function runToEnd(command: string, args: readonly string[], env = p
   return await new Promise((resolve, reject) => {
     child.on("error", (error) => reject(new SetupStop(`cannot run ${command}: ${error.message}`)));
     child.on("close", (code, signal) =>
-      resolve(code ?? 128 + (signal === null ? 0 : constants.signals[signal])),
+      resolve(signal === null ? (code ?? 1) : convertProcessSignalToExitCode(signal)),
     );
   });
 }

@@ -1,3 +1,5 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { type InspectColor, styleText } from "node:util";
 import { failureJson } from "@quorate/queries";
 import { EXIT_CODES, printable, QuorateError } from "@quorate/contracts";
 import { type Colors, PLAIN } from "./commands/status/status-text.ts";
@@ -19,8 +21,10 @@ export const PROCESS_OUTPUT: Output = {
 /** https://no-color.org: any value but the empty one means no colour. */
 export function colorsFor(output: Output, environment: NodeJS.ProcessEnv = process.env): Colors {
   if ((environment["NO_COLOR"] ?? "") !== "" || !output.isTerminal) return PLAIN;
-  const code = (number: number) => (text: string) => `\u001b[${number}m${text}\u001b[0m`;
-  return { good: code(32), bad: code(31), faint: code(2) };
+  // `output` need not be this process's standard output, which styleText would otherwise examine.
+  const style = (format: InspectColor) => (text: string) =>
+    styleText(format, text, { validateStream: false });
+  return { good: style("green"), bad: style("red"), faint: style("dim") };
 }
 
 export interface ShowOptions {
@@ -65,7 +69,7 @@ export async function show(
     }
     if (result.errorText !== undefined) output.writeError(result.errorText);
     if (options.watch !== true) return result.exit ?? EXIT_CODES.ok;
-    await new Promise((resolve) => setTimeout(resolve, WATCH_EVERY_MS));
+    await delay(WATCH_EVERY_MS);
   }
 }
 

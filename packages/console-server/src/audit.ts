@@ -49,12 +49,10 @@ export class Audit {
 
   #windowOf(code: AuditCode, by: string | null): Window {
     const key = JSON.stringify([code, by]);
-    const window = this.#windows.get(key) ?? {
+    return this.#windows.getOrInsertComputed(key, () => ({
       ...{ code, by, messages: new Set(), counted: 0 },
       timer: setTimeout(() => this.#endWindow(key), WINDOW_MS).unref(),
-    };
-    this.#windows.set(key, window);
-    return window;
+    }));
   }
 
   #endWindow(key: string): void {

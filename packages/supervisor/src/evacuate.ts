@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { QuorateError } from "@quorate/contracts";
 import type { Bus, Logger } from "@quorate/runtime";
 import type { NodeRunOptions } from "./preflight.ts";
@@ -54,7 +55,7 @@ export async function evacuate(
       if (performance.now() > heardMs + UNHEARD_LIMIT_MS)
         return logger.warn(`the state of the VMs here is not known: ${error.message}`);
     }
-    await new Promise((resolve) => setTimeout(resolve, ASK_AGAIN_MS));
+    await delay(ASK_AGAIN_MS);
   }
 }
 

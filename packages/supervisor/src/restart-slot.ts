@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { type NodeId, RollingRestartMessageSchema, rollingRestartSubject } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
@@ -57,7 +58,7 @@ export async function withRestartSlot(
   try {
     const sinceMs = performance.now();
     while (!signal.aborted && !mayRestart(nodeId, others, performance.now(), sinceMs))
-      await new Promise((resolve) => setTimeout(resolve, ANNOUNCE_EVERY_MS / 2));
+      await delay(ANNOUNCE_EVERY_MS / 2);
     if (signal.aborted) return;
     renews = true;
     announce();

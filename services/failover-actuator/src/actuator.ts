@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import {
   assertNever,
   type ClusterConfig,
@@ -147,7 +148,7 @@ export class Actuator {
         logger.warn({ report: this.loop.report }, "not everything could be taken down in time");
         return;
       }
-      await new Promise((resolve) => setTimeout(resolve, 5));
+      await delay(5);
     }
   }
 

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import {
   type ReceivedReason,
   type StepArguments,
@@ -182,7 +183,7 @@ export class Heartbeats {
     this.#clock.stop();
     for (let count = 0; count < 3; count += 1) {
       this.#loop.leave();
-      await new Promise((resolve) => setTimeout(resolve, 10));
+      await delay(10);
     }
     this.#closed = true;
     this.#rings.close();

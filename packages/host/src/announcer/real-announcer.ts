@@ -47,10 +47,7 @@ class RealAnnouncer implements Announcer {
 
   async probe(ip: ClusterIp, waitUs: number): Promise<ProbeResult> {
     checkVips([ip]);
-    let resolveClaim: (claim: ForeignClaim) => void = () => {};
-    const answer = new Promise<ForeignClaim>((resolve) => {
-      resolveClaim = resolve;
-    });
+    const { promise: answer, resolve: resolveClaim } = Promise.withResolvers<ForeignClaim>();
     const probe = { ip, onClaim: resolveClaim };
     this.#probes.add(probe);
     try {

@@ -68,11 +68,8 @@ export function bridgesDroppedBy(
   return bridges.filter((bridge) => {
     // The kernel refuses loops between chains, so this recursion ends.
     const verdicts = new Map<string, Verdict>();
-    const verdictOf = (chain: string): Verdict => {
-      const verdict = verdicts.get(chain) ?? walk(rules.get(chain) ?? [], bridge, verdictOf);
-      verdicts.set(chain, verdict);
-      return verdict;
-    };
+    const verdictOf = (chain: string): Verdict =>
+      verdicts.getOrInsertComputed(chain, () => walk(rules.get(chain) ?? [], bridge, verdictOf));
     const verdict = verdictOf(base.name);
     return verdict === "drop" || (verdict === "return" && base.policy === "drop");
   });

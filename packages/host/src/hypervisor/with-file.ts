@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -7,12 +7,8 @@ export async function withFile<Result>(
   text: string,
   act: (path: string) => Promise<Result>,
 ): Promise<Result> {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-machine-"));
-  try {
-    const path = join(directory, "definition.xml");
-    await writeFile(path, text, { mode: 0o600 });
-    return await act(path);
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
+  await using directory = await mkdtempDisposable(join(tmpdir(), "quorate-machine-"));
+  const path = join(directory.path, "definition.xml");
+  await writeFile(path, text, { mode: 0o600 });
+  return await act(path);
 }

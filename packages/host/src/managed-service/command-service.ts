@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { constants } from "node:fs";
 import { open } from "node:fs/promises";
 import path from "node:path";
-import { setImmediate as yieldToEventLoop } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop, setTimeout as delay } from "node:timers/promises";
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { toolCommand, toolEnvironment, toolMissing } from "../tools/run-tool.ts";
@@ -139,7 +139,7 @@ class CommandService implements ManagedService {
         throw startFailed(command, `${over()}, before it could write ${path.dirname(pidFile)}`);
       if (this.#context.nowUs() >= endUs)
         throw startFailed(command, `no ${pidFile} within ${START_LIMIT_MS} ms`);
-      await pause(POLL_MS);
+      await delay(POLL_MS);
     }
   }
 
@@ -166,7 +166,7 @@ class CommandService implements ManagedService {
           "It probably waits for a disk or network storage: see ps -o pid,stat,wchan,cmd.",
         );
       }
-      await pause(pauseMs);
+      await delay(pauseMs);
       // Timers run before I/O events. Yielding lets Node reap an exited child, which would otherwise count as running.
       await yieldToEventLoop();
       pauseMs = Math.min(pauseMs * 2, SLOWEST_POLL_MS);
@@ -189,8 +189,4 @@ function startFailed(command: string, message: string, cause?: unknown): Quorate
     "Run the command by hand, and check that the run and log directories exist and belong to root.",
     { cause },
   );
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

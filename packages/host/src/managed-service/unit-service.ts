@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { runTool } from "../tools/run-tool.ts";
@@ -56,7 +57,7 @@ class UnitService implements ManagedService {
       }
       if (nowUs >= endUs + KILL_LIMIT_MS * 1_000)
         throw this.#failed("it does not stop, not even after SIGKILL");
-      await new Promise((resolve) => setTimeout(resolve, 50));
+      await delay(50);
     }
   }
 

@@ -87,7 +87,7 @@ export class DiskPresence {
    */
   noteDropped(vm: string, before: string, after: string): void {
     const files = droppedFiles(after, before).flatMap(({ dropped }) => dropped);
-    this.#dropped.set(vm, [...(this.#dropped.get(vm) ?? []), ...files]);
+    this.#dropped.getOrInsert(vm, []).push(...files);
   }
 
   forgetDropped(vm: string): void {

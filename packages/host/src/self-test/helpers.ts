@@ -1,5 +1,6 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
+import { setTimeout as delay } from "node:timers/promises";
 import { toolEnvironment, toolFailed, toolMissing } from "../tools/run-tool.ts";
 
 const READY_TIMEOUT_MS = 30_000;
@@ -21,7 +22,7 @@ export class Helpers {
     const closed = new Promise((resolve) => child.on("close", resolve));
     this.#ends.push(() => {
       child.stdin.destroy();
-      return Promise.race([closed, new Promise((resolve) => setTimeout(resolve, END_TIMEOUT_MS).unref())]);
+      return Promise.race([closed, delay(END_TIMEOUT_MS, undefined, { ref: false })]);
     });
     return new Promise((resolve, reject) => {
       setTimeout(

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import type { StorageEndpoint } from "../storage/endpoints.ts";
 import type { StorageProbe, StorageReachability } from "./storage-probe.ts";
 
@@ -15,7 +16,7 @@ export function createFakeStorageProbe(storages: FakeStorages): StorageProbe {
       const name = `${address}:${port}`;
       if (storages.refusing.has(name)) return { kind: "refused", message: "Connection refused" };
       if (!storages.silent.has(name)) return { kind: "answers" };
-      await new Promise((resolve) => setTimeout(resolve, timeoutMs));
+      await delay(timeoutMs);
       return { kind: "silent", message: `no answer within ${timeoutMs} ms` };
     },
     async close() {},

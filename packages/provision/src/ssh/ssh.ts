@@ -163,9 +163,7 @@ export class Connections {
 
   /** Tries a login without prompts. The result is cached, because a dead host takes the whole timeout each time. */
   #loginQuietly(name: string): Promise<Login> {
-    const login = this.#logins.get(name) ?? this.#loginAnew(name);
-    this.#logins.set(name, login);
-    return login;
+    return this.#logins.getOrInsertComputed(name, () => this.#loginAnew(name));
   }
 
   async #loginAnew(name: string): Promise<Login> {

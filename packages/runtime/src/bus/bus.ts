@@ -256,12 +256,9 @@ export class Bus {
 
   /** Subjects are cached, because local messages are sent tens of times a second. */
   #localSubjectOf(topic: LocalTopic): string {
-    let subject = this.#localSubjects.get(topic);
-    if (subject === undefined) {
-      subject = localSubject(this.clusterName, this.nodeId, topic);
-      this.#localSubjects.set(topic, subject);
-    }
-    return subject;
+    return this.#localSubjects.getOrInsertComputed(topic, () =>
+      localSubject(this.clusterName, this.nodeId, topic),
+    );
   }
 
   #send(client: NatsConnection, subject: string, message: unknown): boolean {

@@ -1,4 +1,5 @@
 import { flushCompileCache } from "node:module";
+import { setTimeout as delay } from "node:timers/promises";
 import { QuorateError, type ServiceName } from "@quorate/contracts";
 import { loadFastify } from "../telemetry/http-server.ts";
 import { ReportQueue } from "../telemetry/report-queue.ts";
@@ -107,8 +108,7 @@ export async function runService<Ready = never>(
   let moment = (): Promise<void> => Promise.resolve();
   // This is like a crash, except that pending reports are flushed. The service releases nothing and takes nothing down.
   process.on("SIGUSR2", () => {
-    const late = new Promise<void>((resolve) => setTimeout(resolve, SUCCESSION_WAIT_LIMIT_MS));
-    void Promise.race([moment(), late]).finally(() => {
+    void Promise.race([moment(), delay(SUCCESSION_WAIT_LIMIT_MS)]).finally(() => {
       flushReports();
       context?.decisions?.close();
       // Sockets flush their writes at the end of the event loop iteration.

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { promisify } from "node:util";
 import { QuorateError } from "@quorate/contracts";
 import { PackedList } from "./packed-list.ts";
@@ -93,7 +94,7 @@ export class InputRecorder<State, Input> {
     const lines: string[] = [];
     for (const line of this.#lines()) {
       lines.push(line);
-      if (lines.length % WRITE_BATCH === 0) await new Promise((resolve) => setImmediate(resolve));
+      if (lines.length % WRITE_BATCH === 0) await yieldToEventLoop();
     }
     // zlib is loaded lazily, because most processes are never asked for a dump.
     const { gzip } = process.getBuiltinModule("node:zlib");

@@ -94,7 +94,7 @@ async function run(): Promise<void> {
         socket.send(datagram, toPort, to, () => {});
       const witness = new WitnessOfCluster(store, known, send, own);
       const hash = clusterHashOf(known.config.clusterName).toString("hex");
-      clusters.set(hash, [...(clusters.get(hash) ?? []), witness]);
+      clusters.getOrInsert(hash, []).push(witness);
       witness.start();
       own.info({ folder: directory }, "This witness has a vote in the cluster, or waits for it.");
     }

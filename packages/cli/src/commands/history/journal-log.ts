@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import {
   clock,
   day,
@@ -62,7 +63,7 @@ export async function showJournal(
   const seen = new Set(rows.map(({ run, seq }) => `${run} ${seq}`));
   let newestId = Math.max(0, ...rows.map(({ id }) => id));
   while (options.follow === true) {
-    await new Promise((resolve) => setTimeout(resolve, FOLLOW_EVERY_MS));
+    await delay(FOLLOW_EVERY_MS);
     // The reads overlap, because rows that were buffered in memory get their ids in the file later.
     const { rows: more } = await queryJournal(where, { ...query, afterId: Math.max(0, newestId - 100) });
     for (const row of more) {

@@ -1,5 +1,6 @@
 import { closeSync, existsSync, fstatSync, openSync, readdirSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { clock, day, locateNode, type NodeDirs } from "@quorate/queries";
 import { QuorateError } from "@quorate/contracts";
 import type { Output } from "../../output.ts";
@@ -55,7 +56,7 @@ export async function showLog(output: Output, paths: NodeDirs, options: LogOptio
   const first = files.flatMap((file) => readFirst(file, options.limit));
   print(first.sort((left, right) => compare(left.time, right.time)).slice(-options.limit));
   while (options.follow === true) {
-    await new Promise((resolve) => setTimeout(resolve, FOLLOW_EVERY_MS));
+    await delay(FOLLOW_EVERY_MS);
     print(read());
   }
 }

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import {
   ASK_LIMIT_MS,
   findNode,
@@ -223,7 +224,7 @@ async function waitUntilEmpty(
         const json = { node, until, left: stuck.map(({ vm }) => vm) };
         return { json, text: stuckText(node, stuck) };
       }
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      await delay(POLL_MS);
     }
     throw new QuorateError(
       "REQUEST_TIMEOUT",

@@ -77,10 +77,7 @@ export function mergedMetrics(texts: readonly string[], cluster: string): string
     let family = { description: [] as string[], samples: [] as string[] };
     for (const line of text.split("\n")) {
       const name = /^# HELP (\S+) /.exec(line)?.[1];
-      if (name !== undefined) {
-        family = families.get(name) ?? { description: [], samples: [] };
-        families.set(name, family);
-      }
+      if (name !== undefined) family = families.getOrInsert(name, { description: [], samples: [] });
       if (!line.startsWith("#")) family.samples.push(...(line === "" ? [] : [labelled(line)]));
       else if (!family.description.some((known) => known.slice(0, 7) === line.slice(0, 7)))
         family.description.push(line);

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import {
   snapshotOver,
   locateNode,
@@ -65,15 +66,11 @@ export async function showTop(paths: NodeDirs, output: Output): Promise<void> {
       // Clearing only the rest of each line avoids flicker, and leaves nothing of the previous frame.
       const text = (await draw({ columns, rows })).replaceAll("\n", "\u001b[K\n");
       output.write(`\u001b[H${text}\u001b[K\u001b[J`);
-      isOver = await Promise.race([end, later()]);
+      isOver = await Promise.race([end, delay(POLL_MS, false)]);
     }
   } finally {
     output.write(LEAVE);
   }
-}
-
-function later(): Promise<boolean> {
-  return new Promise((resolve) => setTimeout(() => resolve(false), POLL_MS));
 }
 
 /** Resolves on `q`, Ctrl-C or a signal. */

@@ -1,6 +1,7 @@
 /** `quorate vm hold`: runs a command on the disks of a stopped VM, fenced like the VM itself. */
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
 import { isOutcomeUnknown, QuorateError, quotedForShell } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { fetchNamedVms, linesOf, type NodeDirs } from "@quorate/queries";
@@ -79,10 +80,8 @@ async function run(
   }
   const child = spawn(file, [...args, ...command], { stdio: "inherit" });
   interruption.addEventListener("abort", () => child.kill());
-  const exitCode = await new Promise<number | null>((resolve, reject) => {
-    child.once("exit", resolve).once("error", reject);
-  });
-  if (exitCode !== null) return exitCode;
+  await once(child, "exit");
+  if (child.exitCode !== null) return child.exitCode;
   throw new QuorateError(
     "TOOL_FAILED",
     `The command was killed (${child.signalCode}), and may have changed the disks of ${vm} in part.`,

@@ -39,8 +39,7 @@ export class MoveLog {
   /** Returns the lines that are new for this VM. `state` is the calling command's description of it. */
   lines(line: VmLine, state: string, failure: MoveFailure | undefined, nowMs: number): string {
     const { vm, movingTo, blocked, migration } = line;
-    const printed = this.#printed.get(vm) ?? {};
-    this.#printed.set(vm, printed);
+    const printed = this.#printed.getOrInsert(vm, {});
     const lines = [];
     const failedAtMs = nowMs - (failure?.agoMs ?? 0);
     // A failure from before this command matters only while the VM waits.

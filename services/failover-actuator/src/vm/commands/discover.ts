@@ -112,11 +112,7 @@ function resolver({
 }: DiscoverDeps): (xml: string, name: string) => Promise<Resolved> {
   const once = (ask: (name: string) => Promise<string | null>) => {
     const answers = new Map<string, Promise<string | null>>();
-    return (name: string) => {
-      const answer = answers.get(name) ?? ask(name);
-      answers.set(name, answer);
-      return answer;
-    };
+    return (name: string) => answers.getOrInsertComputed(name, () => ask(name));
   };
   const objects = {
     network: once((name) => resources.network(name)),

@@ -42,11 +42,7 @@ export class ResourceIndex<Holder> {
   readonly #holders = new Map<string, Holder[]>();
 
   add(parsed: VmDefinition, holder: Holder): void {
-    for (const key of heldKeys(parsed)) {
-      const holders = this.#holders.get(key);
-      if (holders === undefined) this.#holders.set(key, [holder]);
-      else holders.push(holder);
-    }
+    for (const key of heldKeys(parsed)) this.#holders.getOrInsert(key, []).push(holder);
   }
 
   /** Returns every holder with which the definition clashes, and perhaps more: equal paths may be on two hosts. */
@@ -60,9 +56,7 @@ export class ResourceIndex<Holder> {
 const HELD_KEYS = new WeakMap<VmDefinition, readonly string[]>();
 
 function heldKeys(parsed: VmDefinition): readonly string[] {
-  const keys = HELD_KEYS.get(parsed) ?? keysOf(parsed, ({ access }) => [access]);
-  HELD_KEYS.set(parsed, keys);
-  return keys;
+  return HELD_KEYS.getOrInsertComputed(parsed, () => keysOf(parsed, ({ access }) => [access]));
 }
 
 function keysOf({ uuid, nics, disks }: VmDefinition, accessesOf: (use: ImageUse) => string[]): string[] {

@@ -176,8 +176,7 @@ export class Domains {
 
   async #inTurn<Result>(uuid: string, job: () => Promise<Result>): Promise<Result> {
     await this.#deps.baselines.load();
-    const enqueue = this.#queues.get(uuid) ?? serialQueue();
-    this.#queues.set(uuid, enqueue);
+    const enqueue = this.#queues.getOrInsertComputed(uuid, serialQueue);
     return await enqueue(job);
   }
 

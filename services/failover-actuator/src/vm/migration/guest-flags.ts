@@ -50,7 +50,7 @@ export class GuestFlags {
         this.#hostDueAtMs = performance.now() + HOST_EVERY_MS;
         this.#ofCpus.clear();
       }
-      const unread = [...this.#vms].filter((vm) => !this.#ofVms.has(vm));
+      const unread = [...this.#vms.difference(this.#ofVms)];
       for (const { name, xml } of unread.length === 0 ? [] : await this.#hypervisor.live(unread)) {
         const flags = await this.#flagsOf(runningCpu(xml));
         if (this.#vms.has(name)) this.#ofVms.set(name, flags);

@@ -9,7 +9,7 @@ export function hugepagePools(vms: readonly VmNeeds[], offers: Offers): Hugepage
     for (const { key, pool, neededKib, freeKib } of offer?.hugepages ?? []) {
       // Requirements are checked at different times, so their figures for one pool may differ.
       free[node] = { ...free[node], [pool]: Math.min(freeKib, free[node]?.[pool] ?? freeKib) };
-      byKey.set(key, (byKey.get(key) ?? new Map<string, number>()).set(pool, neededKib));
+      byKey.getOrInsert(key, new Map()).set(pool, neededKib);
     }
   const needs = vms.flatMap(({ vm, keys, runsOn }) => {
     const kib: Record<string, number> = {};

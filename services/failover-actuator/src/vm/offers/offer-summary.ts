@@ -59,11 +59,9 @@ export function summariseOffers(vms: readonly VmNeeds[], offers: Offers): OfferS
   const unchecked = new Map<string, OfferSummary["unchecked"][number]>();
   const refusals = refusalsByVm(hosts, offers);
   for (const { vm, keys, home, runsOn, isUnsaved = false } of vms) {
-    const found = (keys ?? []).map((key) => {
-      const known = byKey.get(key) ?? hostsOn(key, hosts, offers);
-      byKey.set(key, known);
-      return known;
-    });
+    const found = (keys ?? []).map((key) =>
+      byKey.getOrInsertComputed(key, () => hostsOn(key, hosts, offers)),
+    );
     const refused = [null, vm].flatMap((each) => [...(refusals.get(each)?.values() ?? [])]);
     const lacks = [...refused, ...found.flatMap((each) => each.lacking)];
     for (const lack of lacks) {
@@ -108,8 +106,7 @@ function refusalsByVm(hosts: readonly NodeId[], offers: Offers) {
   for (const node of hosts)
     for (const refusal of offers.get(node)?.refusals ?? [])
       for (const vm of refusal.vms ?? [null]) {
-        const lacking = byVm.get(vm) ?? new Map<string, UnmetRequirement>();
-        byVm.set(vm, lacking);
+        const lacking = byVm.getOrInsert(vm, new Map());
         addNode(lacking, refusal, node);
       }
   return byVm;

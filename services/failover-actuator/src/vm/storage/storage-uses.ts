@@ -66,8 +66,7 @@ export function groupByStorage(all: readonly VmUses[], configured: readonly stri
     for (const use of weakestOfEach(uses)) {
       const place = use.fencing === "local" ? { node } : {};
       const key = `${use.kind} ${use.fencing} ${place.node ?? use.name}`;
-      const storage = storages.get(key) ?? { ...use, ...place, vms: [] };
-      storages.set(key, storage);
+      const storage = storages.getOrInsert(key, { ...use, ...place, vms: [] });
       storage.vms.push(vm);
     }
   }

@@ -70,7 +70,7 @@ export class DefinitionImages {
     else if (all === this.#complete) return;
     this.#sharedMounts = sharedMounts;
     const holders = this.#holders();
-    const removed = [...this.#sent].filter((digest) => !holders.has(digest));
+    const removed = [...this.#sent.difference(holders)];
     for (const digest of removed) for (const known of [this.#read, this.#sent]) known.delete(digest);
     for (const digest of this.#missing.keys()) if (!holders.has(digest)) this.#missing.delete(digest);
     if (removed.length > 0) vmLoop.toMaster({ kind: "images", added: {}, removed });
