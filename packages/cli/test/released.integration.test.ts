@@ -1,154 +1,99 @@
-/**
- * Checks compatibility with the released versions: their command line, and reading the state directory of a stopped
- * node.
- */
-import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync } from "node:fs";
+/** Checks the command line against the previous release's, and reads the state directory of every release. */
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { breakingChanges } from "@quorate/contracts";
+import { breakingChanges, EvaluatorStateSchema } from "@quorate/contracts";
+import { readStateFile } from "@quorate/runtime";
+import {
+  PREVIOUS_STATE,
+  previousSurface,
+  STORED_NODES,
+  STORED_STATES,
+  temporaryDirectory,
+  unpackStoredState,
+} from "@quorate/testing";
 import { beforeAll, describe, expect, it } from "vitest";
-import { temporaryDirectory } from "@quorate/testing";
 import { helpAsData } from "./help-as-data.ts";
 import { runProgram } from "./run-program.ts";
 
-const RELEASES = [
-  {
-    release: "998cd12",
-    commands: 34,
-    newest: { term: 2, version: 5 },
-    versions: { 2: 7, 4: 7, 8: 7 },
-    decided: [
-      [2, "vm1"],
-      [4, "vm2"],
-      [8, "vm3"],
-    ],
-  },
-  {
-    release: "7f31c106",
-    commands: 69,
-    newest: { term: 4, version: 3 },
-    versions: { 2: 5, 4: 5, 8: 5 },
-    decided: [
-      [2, "vm1"],
-      [2, "vm2"],
-      [8, "vm3"],
-    ],
-  },
-  {
-    release: "5d979295",
-    commands: 90,
-    newest: { term: 4, version: 5 },
-    versions: { 2: 7, 4: 7, 8: 7 },
-    decided: [
-      [2, "vm1"],
-      [8, "vm2"],
-      [2, "vm3"],
-    ],
-  },
-  {
-    release: "7fccb395",
-    commands: 102,
-    newest: { term: 4, version: 6 },
-    versions: { 2: 9, 4: 8, 8: 9 },
-    decided: [
-      [2, "vm1"],
-      [8, "vm2"],
-      [2, "vm3"],
-    ],
-  },
-  {
-    release: "a7e66e5a",
-    commands: 99,
-    newest: { term: 4, version: 6 },
-    versions: { 2: 9, 4: 8, 8: 9 },
-    decided: [
-      [2, "vm1"],
-      [8, "vm2"],
-      [2, "vm3"],
-    ],
-  },
-] as const;
+let directory: string;
 
-const fileOf = (release: string, path: string) =>
-  join(import.meta.dirname, "../../contracts/test/released", release, path);
-const surface = (release: string, name: string) => readFileSync(fileOf(release, `surface/${name}`), "utf8");
+beforeAll(() => {
+  directory = temporaryDirectory();
+  for (const stored of STORED_STATES) unpackStoredState(stored, join(directory, stored.release));
+  return () => rmSync(directory, { recursive: true });
+});
 
-it.each(RELEASES)(
-  "every command, argument and option of $release is still there",
-  async ({ release, commands }) => {
-    const text = surface(release, "help.txt").replace(/^\$ quorate --help\n/, "");
+const stateDirOf = (release: string, node: number) => join(directory, release, String(node), "state");
+
+async function ask(release: string, node: number, ...args: string[]): Promise<string> {
+  const paths = ["--state-dir", stateDirOf(release, node), "--run-dir", join(directory, "none")];
+  const { code, out } = await runProgram(...args, ...paths, "--json");
+  expect(code, out).toBe(0);
+  return out;
+}
+
+function parseLines(text: string) {
+  return text
+    .trimEnd()
+    .split("\n")
+    .map((line) => JSON.parse(line));
+}
+
+describe("compared with the previous release", () => {
+  const { release } = PREVIOUS_STATE;
+
+  it("every command, argument and option is still there", async () => {
+    const text = previousSurface("help.txt").replace(/^\$ quorate --help\n/, "");
     const [top = "", ...rest] = text.split(/^(?:##|\$) quorate /m);
     const released = rest.map((section) => [
       /^.*?(?=( --help)?\n)/.exec(section)?.[0] ?? "",
       section.replace(/^.*\n/, ""),
     ]);
-    expect(released.length).toBe(commands);
+    expect(released.length).toBe(99);
     for (const [command = "", help = ""] of [["", top], ...released]) {
       const { out } = await runProgram(...command.split(" ").filter((word) => word !== ""), "--help");
       expect(breakingChanges(helpAsData(help), helpAsData(out)), `quorate ${command} --help`).toEqual([]);
     }
-  },
-);
+  });
 
-describe.each(RELEASES)(
-  "a disk of $release, its node not running",
-  ({ release, newest, versions, decided }) => {
-    let directory: string;
-    beforeAll(() => {
-      directory = temporaryDirectory();
-      for (const id of [2, 4, 8]) {
-        mkdirSync(join(directory, String(id)));
-        execFileSync("tar", [
-          "-xzf",
-          fileOf(release, `state/node-${id}.tar.gz`),
-          "-C",
-          join(directory, String(id)),
-        ]);
-      }
-      return () => rmSync(directory, { recursive: true });
-    });
+  it("its journal is printed the same, line by line", async () => {
+    const now = parseLines(await ask(release, 2, "log", "--limit", "1000"));
+    expect(breakingChanges(parseLines(previousSurface("log.jsonl")), now)).toEqual([]);
+  });
 
-    async function ask(id: number, ...args: string[]): Promise<string> {
-      const paths = [
-        "--state-dir",
-        join(directory, String(id), "state"),
-        "--run-dir",
-        join(directory, "none"),
-      ];
-      const { code, out } = await runProgram(...args, ...paths, "--json");
-      expect(code, out).toBe(0);
-      return out;
-    }
+  it.each(STORED_NODES)("its history of the configuration is printed the same on node %i", async (node) => {
+    // Each node has its own time and source for an entry. Without a running node, the newest is not known to be committed.
+    const varying = new Set(["storedAt", "from", "doubt", "reason"]);
+    // A new master stamps the unchanged version with its term, and each node keeps only the last such entry.
+    const log = JSON.parse(previousSurface("config-log.json")) as { reason: { code: string } }[];
+    const then = log.filter(({ reason }) => reason.code !== "RESTAMPED");
+    const now = JSON.parse(await ask(release, node, "config", "log"));
+    expect(breakingChanges(then, now, varying)).toEqual([]);
+  });
+});
 
-    it("has the same journal, line by line", async () => {
-      const lines = (text: string) =>
-        text
-          .trimEnd()
-          .split("\n")
-          .map((line) => JSON.parse(line));
-      const now = lines(await ask(2, "log", "--limit", "1000"));
-      expect(breakingChanges(lines(surface(release, "log.jsonl")), now)).toEqual([]);
-    });
+describe.each(STORED_STATES)("a stopped node's disk of $release", (stored) => {
+  const { release, newest } = stored;
 
-    it.each([2, 4, 8] as const)("has all versions of the configuration on node %i", async (id) => {
-      // Each node has its own time and source for an entry, and without a running node the newest is not known to be
-      // committed.
-      const own = new Set(["storedAt", "from", "doubt", "reason"]);
-      const now = JSON.parse(await ask(id, "config", "log"));
-      // A new master stamps the unchanged version with its term, and each node keeps only the last such entry.
-      const log = JSON.parse(surface(release, "config-log.json")) as { reason: { code: string } }[];
-      const then = log.filter(({ reason }) => reason.code !== "RESTAMPED");
-      expect(breakingChanges(then, now, own)).toEqual([]);
-      expect(now.length).toBe(versions[id]);
-      expect(now[0]).toMatchObject({ ref: newest, doubt: "not known to be committed" });
-    });
+  it("has its journal", async () => {
+    const lines = parseLines(await ask(release, 2, "log", "--limit", "1000"));
+    expect(lines.length).toBeGreaterThanOrEqual(stored.logLines);
+  });
 
-    it.each<readonly [number, string]>(decided)(
-      "explains on node %i what was decided about %s",
-      async (id, vm) => {
-        const result = JSON.parse(await ask(id, "why", vm));
-        expect(result).toMatchObject({ node: id, decision: { facts: { vm } } });
-      },
-    );
-  },
-);
+  it.each(STORED_NODES)("has all versions of the configuration on node %i", async (node) => {
+    const log = JSON.parse(await ask(release, node, "config", "log"));
+    expect(log.length).toBe(stored.revisions[node]);
+    expect(log[0]).toMatchObject({ ref: newest, doubt: "not known to be committed" });
+    expect(readdirSync(join(stateDirOf(release, node), "config/history"))).toHaveLength(log.length);
+  });
+
+  it.each(STORED_NODES)("has the votes of node %i", (node) => {
+    const votes = readStateFile(join(stateDirOf(release, node), "evaluator.json"), EvaluatorStateSchema);
+    expect(votes).toMatchObject({ node, term: newest.term });
+  });
+
+  it.each(stored.vms)("explains on node $node what was decided about $vm", async ({ node, vm }) => {
+    const result = JSON.parse(await ask(release, node, "why", vm));
+    expect(result).toMatchObject({ node, decision: { facts: { vm } } });
+  });
+});

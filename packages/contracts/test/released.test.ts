@@ -4,34 +4,18 @@ import { describe, expect, it } from "vitest";
 import { breakingChanges, ERROR_TABLE, EXIT_CODES } from "../src/index.ts";
 
 const readJson = (file: string) => JSON.parse(readFileSync(join(import.meta.dirname, file), "utf8"));
-const surface = (release: string, name: string) => readJson(`released/${release}/surface/${name}`);
+const surface = (name: string) => readJson(`released/a7e66e5a/surface/${name}`);
 const schema = (name: string) => readJson(`../../../docs/schemas/${name}`);
-/** The released schemas allowed only lower case in `reason`, although those releases sent codes such as REPAIRED. */
-const eventSchema = (release: string, name: string) =>
-  JSON.parse(JSON.stringify(surface(release, name)), (key, value) =>
-    key === "pattern" && value === "^[a-z][a-z0-9_.-]*$" ? "^[a-zA-Z][a-zA-Z0-9_.-]*$" : value,
-  );
 const SENTENCES = new Set(["description", "title", "summary"]);
 
-it.each(["998cd12", "7f31c106", "5d979295", "7fccb395", "a7e66e5a"])(
-  "every exit code of %s is there, and every error has its own",
-  (release) => {
+describe("compared with the previous release", () => {
+  it("every exit code is there, and every error has the same one", () => {
     const errors = Object.fromEntries(Object.entries(ERROR_TABLE).map(([code, { exit }]) => [code, exit]));
-    const now = { exitCodes: EXIT_CODES, errors };
-    expect(breakingChanges(surface(release, "exit-codes.json"), now)).toEqual([]);
-  },
-);
+    expect(breakingChanges(surface("exit-codes.json"), { exitCodes: EXIT_CODES, errors })).toEqual([]);
+  });
 
-it("every event can be read by the schema of 998cd12", () => {
-  const released = eventSchema("998cd12", "events.schema.json");
-  // CloudEvents has no larger integers, so since that release the few nodes with a higher id are named by a string.
-  released.properties.nodeid = { anyOf: [{ type: "integer", minimum: 1, maximum: 2_147_483_647 }] };
-  expect(breakingChanges(released, schema("events.json"), SENTENCES)).toEqual([]);
-});
-
-describe.each(["7f31c106", "5d979295", "7fccb395", "a7e66e5a"])("release %s", (release) => {
-  it.each(["events.json", "asyncapi.json"])("can read every event by its %s", (name) => {
-    expect(breakingChanges(eventSchema(release, name), schema(name), SENTENCES)).toEqual([]);
+  it.each(["events.json", "asyncapi.json"])("every event can be read by its %s", (name) => {
+    expect(breakingChanges(surface(name), schema(name), SENTENCES)).toEqual([]);
   });
 });
 

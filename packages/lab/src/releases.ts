@@ -1,4 +1,4 @@
-/** Lab hosts that run a released version, and their upgrade to this checkout's. */
+/** Lab hosts that run the previous release, and their upgrade to this checkout's. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
@@ -8,12 +8,11 @@ import { ROOT } from "./paths.ts";
 import type { LabPlan } from "./plan.ts";
 import type { ShellHost } from "./test-bed.ts";
 
-export const RELEASES = ["998cd12", "7f31c106", "5d979295", "7fccb395", "a7e66e5a"] as const;
+/** The releases from which a running cluster is upgraded. */
+export const RELEASES = ["1.1.0"] as const;
 export type Release = (typeof RELEASES)[number];
 
-export function releaseFile(release: Release, path: string): string {
-  return join(ROOT, "packages/contracts/test/released", release, path);
-}
+const COMMITS: Record<Release, string> = { "1.1.0": "a7e66e5a" };
 
 /** Each host has its own copy of the programs on its disk, so that hosts can be upgraded one by one. */
 const PROGRAMS = "program";
@@ -65,28 +64,23 @@ export async function installOnDebian(hosts: readonly ShellHost[], release: Rele
   for (const host of hosts) await host.run("tar -x -C /usr/lib/quorate", { input });
 }
 
-/** The features that this checkout has and a release lacks. */
-const LATER_FEATURES = {
-  "7fccb395": ["limited-tokens", "lease-grace", "paused-migration", "safe-defaults"],
-  a7e66e5a: ["safe-defaults"],
-};
-
 /** Makes ~/released.deb from ~/quorate.deb, with the programs, version and features of the release. */
-export async function makeReleasedPackage(
-  host: ShellHost,
-  release: keyof typeof LATER_FEATURES,
-): Promise<void> {
+export async function makeReleasedPackage(host: ShellHost, release: Release): Promise<void> {
   const script = `dpkg-deb --raw-extract ~/quorate.deb /tmp/released; cd /tmp/released
 tar -x -C usr/lib/quorate; rm -f DEBIAN/md5sums
-sed -i -E "s/^Version: .*/Version: $(cat usr/lib/quorate/VERSION)/; /^Features:/s/ (${LATER_FEATURES[release].join("|")})//g" DEBIAN/control
+sed -i -E "s/^Version: .*/Version: $(cat usr/lib/quorate/VERSION)/; /^Features:/s/ safe-defaults//" DEBIAN/control
 dpkg-deb --build -Zgzip -z1 . ~/released.deb; cd; rm -r /tmp/released`;
   await host.run(script, { input: programsOf(release) });
 }
 
+function archiveOf(release: Release): string {
+  return join(ROOT, "packages/contracts/test/released", COMMITS[release], "program.tar.xz");
+}
+
 function programsOf(release: Release): Buffer {
-  return execFileSync("xzcat", [releaseFile(release, "program.tar.xz")], { maxBuffer: 1e9 });
+  return execFileSync("xzcat", [archiveOf(release)], { maxBuffer: 1e9 });
 }
 
 function unpack(release: Release, directory: string): void {
-  execFileSync("tar", ["-xJf", releaseFile(release, "program.tar.xz"), "-C", directory]);
+  execFileSync("tar", ["-xJf", archiveOf(release), "-C", directory]);
 }

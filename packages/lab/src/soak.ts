@@ -27,7 +27,6 @@ import {
   drawSteps,
   HEAL,
   kindsOf,
-  RELEASED_KINDS,
   pick,
   type Step,
   STEP_KINDS,
@@ -35,9 +34,6 @@ import {
 } from "./soak/steps.ts";
 import { runTwins } from "./soak/twins/run.ts";
 import { TOOL_MODES, type ToolMode } from "./soak/world.ts";
-
-/** These have no `libvirt_tools: follow`. */
-const EARLY_RELEASES: readonly (Release | undefined)[] = ["7f31c106", "5d979295"];
 
 const options = new Command("soak")
   .description("a random administrator on real libvirt hosts, checked from outside after every step")
@@ -52,16 +48,11 @@ const options = new Command("soak")
   .option("--settle <seconds>", "how long the cluster may take to settle after a step", wholeNumber, 90)
   .option("--shrink-minutes <number>", "for how long a failed round is shrunk", wholeNumber, 10)
   .addOption(new Option("--without <kinds...>", "leave out these kinds of steps").choices(STEP_KINDS))
+  .addOption(new Option("--release <version>", "run a release instead of this checkout").choices(RELEASES))
   .addOption(
-    new Option("--release <commit>", "run a released version instead of this checkout").choices(
-      RELEASES.slice(1),
+    new Option("--libvirt-tools <mode>", "of the cluster (default: by each round's seed)").choices(
+      TOOL_MODES,
     ),
-  )
-  .addOption(
-    new Option(
-      "--libvirt-tools <mode>",
-      "of the cluster (default: by each round's seed; ignore with --release)",
-    ).choices(TOOL_MODES),
   )
   .addOption(
     new Option("--storage <kinds...>", "storage faults in random order, with a VM on each of these kinds")
@@ -113,13 +104,6 @@ async function main(): Promise<number> {
     const storages = selectByName(options.storage, BED_STORAGES, "storage");
     return await runStorageSeries(storages, drawStorageFaults(options.seed ?? randomInt(1e9)));
   }
-  if (
-    EARLY_RELEASES.includes(options.release) &&
-    (options.twins === true || options.libvirtTools === "follow")
-  ) {
-    process.stderr.write(`error: release ${options.release} does not have libvirt_tools: follow\n`);
-    return EXIT_CODES.error;
-  }
   const hasTime = timer(options.minutes);
   if (options.twins === true) {
     const { seed = randomInt(1e9), steps, release = null, token, settle } = options;
@@ -135,10 +119,8 @@ async function main(): Promise<number> {
   };
   const totals = { rounds: 0, failed: 0, actions: 0 };
   for (let seed = options.seed ?? randomInt(1e9); hasTime(); seed += 1) {
-    const libvirtTools = options.libvirtTools ?? (options.release === undefined ? drawMode(seed) : "ignore");
-    const allowed = (options.release === undefined ? kindsOf(libvirtTools) : RELEASED_KINDS).filter(
-      (kind) => options.without?.includes(kind) !== true,
-    );
+    const libvirtTools = options.libvirtTools ?? drawMode(seed);
+    const allowed = kindsOf(libvirtTools).filter((kind) => options.without?.includes(kind) !== true);
     const name = `--seed ${seed} --libvirt-tools ${libvirtTools}`;
     const kinds = drawKinds(seed, allowed);
     common.log(`# ${name}: ${kinds.join(" ")}`);

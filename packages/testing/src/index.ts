@@ -5,3 +5,11 @@ export { CLUSTER_CONF } from "./cluster-conf.ts";
 export { temporaryDirectory } from "./temporary-directory.ts";
 export { mentioning } from "./mentioning.ts";
 export { seededBytes, seededRandom } from "./seeded.ts";
+export {
+  PREVIOUS_STATE,
+  previousSurface,
+  STORED_NODES,
+  STORED_STATES,
+  type StoredState,
+  unpackStoredState,
+} from "./stored-states.ts";

@@ -43,8 +43,8 @@ export function kindsOf(mode: ToolMode): StepKind[] {
   return STEP_KINDS.filter((kind) => mode === "follow" || !kind.startsWith("tool-"));
 }
 
-/** What the released versions can do too. */
-export const RELEASED_KINDS = kindsOf("ignore").filter((kind) => kind !== "power-command");
+/** The tests pin seeds that are drawn from these kinds. */
+const DEFAULT_KINDS = kindsOf("ignore").filter((kind) => kind !== "power-command");
 
 /** It has a hash of its own, so a seed's steps are the same whether its mode is drawn or given. */
 export function drawMode(seed: number): ToolMode {
@@ -69,7 +69,7 @@ export function drawKinds(seed: number, allowed: readonly StepKind[]): StepKind[
   return allowed.filter((kind) => kind === "heal" || isDrawn(kind));
 }
 
-export function drawSteps(seed: number, count: number, kinds: readonly StepKind[] = RELEASED_KINDS): Step[] {
+export function drawSteps(seed: number, count: number, kinds: readonly StepKind[] = DEFAULT_KINDS): Step[] {
   const weighted = kinds.flatMap((kind) => Array.from({ length: WEIGHTS[kind] }, () => kind));
   return Array.from({ length: count }, (_, index) => {
     const bytes = createHash("sha256").update(`${seed} ${index}`).digest();

@@ -6,10 +6,8 @@ import { beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { createOutsider } from "../../src/chaos/router.ts";
 import { commandAt, inNamespaces, tryCommand } from "../../src/command.ts";
 import { SERVICE_PORT } from "../../src/configuration.ts";
-import { namedProcess } from "../../src/host.ts";
 import { DEFAULT_TOPOLOGY } from "../../src/index.ts";
 import { waitUntil } from "../../src/processes.ts";
-import { install, withRelease } from "../../src/releases.ts";
 import { bridgeOf, ipBatch } from "../../src/switch.ts";
 import { LIMIT_MS, ProductLab } from "../product-lab.ts";
 
@@ -28,7 +26,7 @@ describe("cluster addresses with a gateway and a route", () => {
 
   beforeAll(async () => {
     const topology = { ...DEFAULT_TOPOLOGY, tokenMs: 3000 };
-    product = await ProductLab.up("routes", topology, (plan) => withRelease(plan, "7f31c106"));
+    product = await ProductLab.up("routes", topology);
     const { lab } = product;
     const [router, behind] = [await createOutsider(lab, "router"), await createOutsider(lab, "none")];
     client = behind.pid;
@@ -105,28 +103,6 @@ describe("cluster addresses with a gateway and a route", () => {
     await product.converged();
     return (await product.status(2))?.leader ?? 0;
   }
-
-  async function upgrade(id: number): Promise<void> {
-    const actuator = () => namedProcess(product.lab.host(id), "failover-actuator")?.pid;
-    const before = actuator();
-    await install(product.lab, id, "checkout");
-    await eventually(
-      async () =>
-        ![before, undefined].includes(actuator()) &&
-        (await product.lab.exec(id, ["test", "-e", "/run/quorate/renewing"])).code !== 0,
-    );
-    await product.converged();
-  }
-
-  it("are refused while a host has the last release, which would ignore them", async () => {
-    await upgrade(2);
-    const refused = await apply(2, GATEWAYS);
-    expect(refused.code).not.toBe(0);
-    expect(refused.stderr).toMatch(/runs one.*runs one/);
-    expect((await product.status(2))?.configuration.version).toBe(1);
-    await upgrade(8);
-    await upgrade(4);
-  });
 
   it("answer the client only once they have the gateway", async () => {
     expect(await apply(2)).toMatchObject({ code: 0, stderr: "" });

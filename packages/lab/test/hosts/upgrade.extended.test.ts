@@ -4,7 +4,7 @@ import { makeReleasedPackage } from "../../src/releases.ts";
 import { MaintenanceBed, POLL } from "./maintenance-bed.ts";
 
 const LONG = { timeoutMs: 600_000 };
-const RELEASE = "a7e66e5a";
+const RELEASE = "1.1.0";
 
 describe.runIf(process.arch === "x64")("VMs on hosts that run 1.1.0", { timeout: 900_000 }, () => {
   let bed: MaintenanceBed;
@@ -18,7 +18,7 @@ describe.runIf(process.arch === "x64")("VMs on hosts that run 1.1.0", { timeout:
   afterAll(() => bed?.stop());
 
   async function hostsOnRelease(): Promise<number> {
-    return (await bed.onAll("quorate --version")).filter((version) => version.includes(RELEASE)).length;
+    return (await bed.onAll("quorate --version")).filter((version) => version.includes("a7e66e5a")).length;
   }
 
   async function expectUndisturbed(): Promise<void> {

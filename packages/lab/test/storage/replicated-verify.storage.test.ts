@@ -1,22 +1,16 @@
-/** A running cluster of 5d979295 with a replicated VM is upgraded, and a hole in its second copy is found and repaired. */
-import { execFileSync } from "node:child_process";
+/** The commands find and repair a hole in a copy of a replicated VM. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { formCluster, installPackage, recentLogs } from "../../src/emulated/cluster.ts";
-import { clockOf } from "../../src/emulated/decisions.ts";
 import { type EmulatedHost, LIMIT_MS } from "../../src/emulated/emulated-host.ts";
 import { printProgress as print } from "../../src/emulated/progress.ts";
 import { StorageBed } from "../../src/emulated/storage-bed.ts";
 import { REPLICATED } from "../../src/emulated/storage-kinds.ts";
 import { WriterVm } from "../../src/emulated/writer-vm.ts";
 import { poll } from "../../src/processes.ts";
-import { releaseFile } from "../../src/releases.ts";
 import { ROOT } from "../stand-in-plan.ts";
 
 const MIB = 1024 ** 2;
-const PROGRAMS = "/usr/lib/quorate";
-const USE_RELEASE = `cp -alf ${PROGRAMS}.release/. ${PROGRAMS}/`;
-const USE_CHECKOUT = `cp -alf ${PROGRAMS}.checkout/. ${PROGRAMS}/`;
 /** The guest never writes there. */
 const HOLE = 60 * MIB;
 const BLOCKS = `bs=4096 count=2 conv=notrunc,fsync status=none`;
@@ -30,8 +24,6 @@ let vm: WriterVm;
 let owner: EmulatedHost;
 let second: EmulatedHost;
 
-/** The package's scripts restart the service in the same way. */
-const change = (host: EmulatedHost, programs: string) => host.run(`${programs} && systemctl restart quorate`);
 const plant = (host: EmulatedHost) =>
   host.run(`yes damaged | dd of=${REPLICATED.image.path} seek=${HOLE / 4096} iflag=fullblock ${BLOCKS}`);
 
@@ -53,24 +45,16 @@ async function run(host: EmulatedHost, command: string) {
 }
 
 // The hosts' kernel is Debian's for x86-64.
-describe.runIf(process.arch === "x64")("the copies that 5d979295 has made", () => {
+describe.runIf(process.arch === "x64")("the copies of a replicated disk", () => {
   beforeAll(async () => {
     bed = await StorageBed.build(ROOT);
     [owner, second] = bed.hosts;
-    const release = execFileSync(
-      "xz",
-      ["--decompress", "--stdout", releaseFile("5d979295", "program.tar.xz")],
-      { maxBuffer: 256 * MIB },
-    );
     await Promise.all(
       bed.hosts.map(async (host) => {
         await host.boot();
         await installPackage(host);
-        await host.run(`mkdir ${PROGRAMS}.release && tar -xC ${PROGRAMS}.release`, { input: release });
-        await host.run(`cp -al ${PROGRAMS} ${PROGRAMS}.checkout && ${USE_RELEASE}`);
       }),
     );
-    print("5d979295 is installed.");
     await formCluster(bed);
     print("The hosts form a cluster.");
     vm = new WriterVm(bed, { ...REPLICATED, diskBytes: 64 * MIB }, { hasAppArmor: false });
@@ -81,15 +65,8 @@ describe.runIf(process.arch === "x64")("the copies that 5d979295 has made", () =
   afterAll(() => bed?.[Symbol.asyncDispose]());
   beforeEach(({ onTestFailed }) => onTestFailed(async () => print(await recentLogs(bed))));
 
-  it("are unverified until both hosts are upgraded", async () => {
-    await change(second, USE_CHECKOUT);
-    await untilVerification(second, { state: "unverified", olderHosts: [owner.id] });
-    const { text } = await run(second, `quorate vm show ${vm.name}; quorate vm verify ${vm.name}`);
-    expect(text).toContain("runs an earlier version");
-  });
-
-  it("are then compared, and the remedy for their difference works as printed", async () => {
-    await change(owner, USE_CHECKOUT);
+  it("are compared, and the remedy for their difference works as printed", async () => {
+    expect(await run(second, `quorate vm verify ${vm.name}`)).toMatchObject({ code: 1 });
     await untilVerification(second, { state: "different", differingBytes: 8192 });
     const { text } = await run(second, "quorate status");
     const remedy = `quorate vm repair ${vm.name} --keep ${owner.id}`;
@@ -110,16 +87,5 @@ describe.runIf(process.arch === "x64")("the copies that 5d979295 has made", () =
     expect((await run(second, repair)).code).toBe(0);
     const sums = await Promise.all(bed.hosts.map((host) => host.run(`cksum < ${REPLICATED.image.path}`)));
     expect(sums[0]).toBe(sums[1]);
-  });
-
-  it("are unverified again after a host has gone back, and are compared once more", async () => {
-    const sinceMs = await clockOf(owner);
-    await change(second, USE_RELEASE);
-    await untilVerification(owner, { state: "unverified", olderHosts: [second.id] });
-    await change(second, USE_CHECKOUT);
-    await untilVerification(owner, {
-      state: "equal",
-      atMs: expect.toSatisfy((atMs: number) => atMs > sinceMs),
-    });
   });
 });

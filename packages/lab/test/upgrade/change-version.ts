@@ -6,22 +6,33 @@ import { waitUntil } from "../../src/processes.ts";
 import { install, type Release } from "../../src/releases.ts";
 import { LIMIT_MS, type ProductLab } from "../product-lab.ts";
 
-/** The released `quorate upgrade` stops at any new code under `degraded`, so there must be none afterwards. */
+/**
+ * Installs a version on these hosts, which take turns to restart their processes. The release's `quorate upgrade` stops at
+ * any new code under `degraded`, so there must be none afterwards.
+ */
 export async function changeVersion(
+  product: ProductLab,
+  ids: readonly number[],
+  version: Release | "checkout",
+): Promise<void> {
+  await Promise.all(ids.map((id) => replacePrograms(product, id, version)));
+  await product.converged();
+}
+
+async function replacePrograms(
   product: ProductLab,
   id: number,
   version: Release | "checkout",
 ): Promise<void> {
   const actuator = () => namedProcess(product.lab.host(id), "failover-actuator")?.pid;
   const log = join(hostDir(product.lab.record(), id), "log", "host.log");
-  // Older versions know neither membership's login nor the nats-server's user, and must not make either exit.
+  // The version change must not make membership or the nats-server exit, for example over a refused login.
   const exits = () => readFileSync(log, "utf8").match(/(?:membership|nats-server) ended.*/g);
   const [before, exitsBefore] = [actuator(), exits()];
   await install(product.lab, id, version);
   const isRenewed = async () =>
     ![before, undefined].includes(actuator()) &&
     (await product.lab.exec(id, ["test", "-e", "/run/quorate/renewing"])).code !== 0;
-  expect(await waitUntil(isRenewed, LIMIT_MS, 200)).toBe(true);
-  await product.converged();
+  expect(await waitUntil(isRenewed, 2 * LIMIT_MS, 200)).toBe(true);
   expect(exits()).toEqual(exitsBefore);
 }

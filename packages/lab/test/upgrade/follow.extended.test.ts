@@ -1,4 +1,4 @@
-/** A running cluster of 7fccb395 with `libvirt_tools: follow` and a snapshot is upgraded host by host. One host goes back to 1.1.0. */
+/** A running cluster of 1.1.0 with `libvirt_tools: follow` and a snapshot is upgraded host by host. One host goes back. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { DEFINITION_DIRECTORY } from "../../src/guest/guests.ts";
 import { withRelease } from "../../src/releases.ts";
@@ -7,16 +7,14 @@ import { bootNameOf } from "../support/boot-name.ts";
 import { formatAsQcow2 } from "../support/qcow2-disk.ts";
 import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
 import { changeVersion } from "./change-version.ts";
+import { withOwnVersion } from "./interfaces.ts";
 
 const POLL = { timeout: LIMIT_MS, interval: 500 };
 
 let product: ProductLab;
 
-/** Runs a script with the `quorate` of the version that this host has. */
 const on = (node: number, script: string) =>
-  product
-    .shell(node, `PATH=/etc/quorate/program/packages/cli/bin:$PATH; ${script}`)
-    .then((text) => text.trim());
+  withOwnVersion(product, node, script).then((text) => text.trim());
 const bootName = () => bootNameOf(product, 1);
 const snapshots = (node: number) => on(node, "virsh -q snapshot-list vm1 --name --topological || true");
 const persistentXml = (node: number) => on(node, "virsh dumpxml --inactive vm1");
@@ -27,12 +25,12 @@ async function expectEditStored(node: number, title: string): Promise<void> {
 }
 
 // The guests' kernel is Debian's for x86-64.
-describe.runIf(process.arch === "x64")("a VM that 7fccb395 follows", { timeout: 300_000 }, () => {
+describe.runIf(process.arch === "x64")("a VM that 1.1.0 follows", { timeout: 300_000 }, () => {
   let firstBoot = "";
 
   beforeAll(async () => {
     const topology = { ...SIDE_BY_SIDE, guests: 1 };
-    product = await ProductLab.up("upgrade-follow", topology, (plan) => withRelease(plan, "7fccb395"));
+    product = await ProductLab.up("upgrade-follow", topology, (plan) => withRelease(plan, "1.1.0"));
     await formatAsQcow2(product);
     await product.converged();
   });
@@ -50,7 +48,7 @@ describe.runIf(process.arch === "x64")("a VM that 7fccb395 follows", { timeout: 
 
   it("runs on while its host is upgraded, and so does a subscriber to events", async () => {
     const events = await product.events(2);
-    await changeVersion(product, 2, "checkout");
+    await changeVersion(product, [2], "checkout");
     expect(await on(2, "virsh desc vm1 --config --title")).toBe("Released");
     await expect.poll(() => persistentXml(2), POLL).toContain("werror");
     await expectEditStored(2, "Mixed");
@@ -64,7 +62,7 @@ describe.runIf(process.arch === "x64")("a VM that 7fccb395 follows", { timeout: 
   it("takes its snapshots to an old host, and runs on while the rest is upgraded", async () => {
     await on(2, "quorate vm move vm1 4");
     await expect.poll(() => snapshots(4), POLL).toBe("old\nnew");
-    for (const id of [8, 4]) await changeVersion(product, id, "checkout");
+    await changeVersion(product, [8, 4], "checkout");
     expect(await on(4, "virsh desc vm1 --config --title")).toBe("Mixed");
     await expectEditStored(4, "Upgraded");
     expect([await bootName(), await snapshots(4)]).toEqual([firstBoot, "old\nnew"]);
@@ -86,7 +84,7 @@ describe.runIf(process.arch === "x64")("a VM that 7fccb395 follows", { timeout: 
     await expect
       .poll(() => on(4, "cat /var/lib/quorate/log/failover-actuator.log"), POLL)
       .toContain("snapshots (3)");
-    await changeVersion(product, 4, "a7e66e5a");
+    await changeVersion(product, [4], "1.1.0");
     await expect.poll(() => persistentXml(4), POLL).not.toContain("werror");
     await expect.poll(() => on(4, "virsh snapshot-dumpxml vm1 last"), POLL).not.toContain("werror");
     await on(4, "virsh 'destroy vm1; start vm1'");

@@ -1,9 +1,7 @@
-/** The commands that edit rules, from a cluster of the last release through its upgrade to a dead host. */
-import { EXIT_CODES, type FeatureInUse } from "@quorate/contracts";
+/** The commands that edit rules, also while a host is dead. */
+import { EXIT_CODES } from "@quorate/contracts";
 import { beforeAll, describe, expect, it, vi } from "vitest";
 import { DEFINITION_DIRECTORY } from "../../src/guest/guests.ts";
-import { namedProcess } from "../../src/host.ts";
-import { install, withRelease } from "../../src/releases.ts";
 import { LIMIT_MS, ProductLab } from "../product-lab.ts";
 import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
 
@@ -14,9 +12,7 @@ describe.runIf(process.arch === "x64")("the commands for rules", { timeout: 5 * 
   let product: ProductLab;
 
   beforeAll(async () => {
-    product = await ProductLab.up("rules", { ...SIDE_BY_SIDE, guests: 3 }, (plan) =>
-      withRelease(plan, "7f31c106"),
-    );
+    product = await ProductLab.up("rules", { ...SIDE_BY_SIDE, guests: 3 });
     return () => product.down();
   }, 2 * LIMIT_MS);
 
@@ -40,42 +36,11 @@ describe.runIf(process.arch === "x64")("the commands for rules", { timeout: 5 * 
     expect(await configuration()).toBe(before);
   }
 
-  async function upgrade(...ids: number[]): Promise<void> {
-    for (const id of ids) {
-      const actuator = () => namedProcess(product.lab.host(id), "failover-actuator")?.pid;
-      const before = actuator();
-      await install(product.lab, id, "checkout");
-      await soon(async () => {
-        expect([before, undefined]).not.toContain(actuator());
-        expect((await product.lab.exec(id, ["test", "-e", "/run/quorate/renewing"])).code).not.toBe(0);
-      });
-      await product.converged();
-    }
-  }
-
-  async function rulesInUse(): Promise<FeatureInUse | undefined> {
-    const { machines } = (await json(2, "status")) as { machines: { featuresInUse?: FeatureInUse[] } };
-    return machines.featuresInUse?.find(({ feature }) => feature === "vm-rules");
-  }
-
-  it("refuse rules while a host would ignore them, but take a strict group", async () => {
+  it("take a strict group", async () => {
     await product.converged();
-    await upgrade(2);
     for (const vm of ["vm1", "vm2", "vm3"])
       await soon(async () => void (await output(2, `vm define --stopped ${DEFINITION_DIRECTORY}/${vm}.xml`)));
-    const file = `${await configuration()}machines {\n\tstarts_per_node: 2\n\tvm {\n\t\tname: vm1\n\t\tprobe: agent\n\t}\n}\n`;
-    for (const id of [2, 4]) await product.shell(id, `echo ${btoa(file)} | base64 -d > /tmp/rules.conf`);
-    expect(await output(4, "config check /tmp/rules.conf")).toContain("has no effect");
-    for (const line of [
-      "vm policy vm1 --prio 5 --after vm2",
-      "group add apart vm1 vm2 --soft",
-      "config set rebalance=automatic",
-      "config apply /tmp/rules.conf",
-    ])
-      await expectRefused(line, EXIT_CODES.unsafeWithoutForce, "on node 4, node 8,");
-    expect(await json(2, "vm show vm1")).toMatchObject({ prio: 0 });
     expect(await json(2, "group add apart vm1 vm2")).toMatchObject({ changed: true });
-    await upgrade(4, 8);
   });
 
   it("change something the first time only, on any host", async () => {
@@ -136,13 +101,6 @@ describe.runIf(process.arch === "x64")("the commands for rules", { timeout: 5 * 
     await output(4, "vm forget --force db");
     expect(await configuration()).not.toContain("probe");
     expect(await json(4, "vm policy vm3 --after db")).toMatchObject({ changed: false });
-  });
-
-  it("keep a downgrade from losing the rules, with a remedy that works as printed", async () => {
-    const { remedy = "" } = (await rulesInUse()) ?? {};
-    const commands = remedy.slice(remedy.indexOf("quorate ")).split(" && ");
-    for (const command of commands) await output(2, command.replace("quorate ", ""));
-    await soon(async () => expect(await rulesInUse()).toBeUndefined());
   });
 
   it("do not claim that nothing needs to change when there is no quorum", async () => {

@@ -1,13 +1,10 @@
-/** The start guard and libvirt's leftover definitions, from the last release through an upgrade and back. */
+/** The start guard and libvirt's leftover definitions. */
 import { beforeAll, describe, expect, it, vi } from "vitest";
 import { z } from "zod";
 import { DEFINITION_DIRECTORY } from "../../src/guest/guests.ts";
-import { namedProcess } from "../../src/host.ts";
-import { install, type Release, withRelease } from "../../src/releases.ts";
 import { LIMIT_MS, ProductLab } from "../product-lab.ts";
 import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
 
-const RELEASE = "5d979295";
 const POLL = { timeout: LIMIT_MS, interval: 500 };
 const LineSchema = z.object({ node: z.int().nullable(), state: z.string(), troubles: z.array(z.string()) });
 const xmlOf = (vm: string) => `${DEFINITION_DIRECTORY}/${vm}.xml`;
@@ -17,9 +14,7 @@ describe.runIf(process.arch === "x64")("the start guard", { timeout: 5 * LIMIT_M
   let product: ProductLab;
 
   beforeAll(async () => {
-    product = await ProductLab.up("guard", { ...SIDE_BY_SIDE, guests: 3 }, (plan) =>
-      withRelease(plan, RELEASE),
-    );
+    product = await ProductLab.up("guard", { ...SIDE_BY_SIDE, guests: 3 });
     return () => product.down();
   }, 2 * LIMIT_MS);
 
@@ -34,34 +29,18 @@ describe.runIf(process.arch === "x64")("the start guard", { timeout: 5 * LIMIT_M
     product.until(id, ({ guarantees }) =>
       guarantees.some(({ name, inForce }) => name === "start guard" && inForce),
     );
-  // For two minutes after an upgrade, these problems are only warnings.
   const hasProblem = (id: number, code: string, has = true) =>
-    product.until(
-      id,
-      ({ degraded, warnings = [] }) => [...degraded, ...warnings].some((each) => each.code === code) === has,
-    );
+    product.until(id, ({ degraded }) => degraded.some((each) => each.code === code) === has);
 
-  async function change(version: Release | "checkout", ...ids: number[]): Promise<void> {
-    for (const id of ids) {
-      const actuator = () => namedProcess(product.lab.host(id), "failover-actuator")?.pid;
-      const before = actuator();
-      await install(product.lab, id, version);
-      await vi.waitFor(() => expect([before, undefined]).not.toContain(actuator()), POLL);
-      await soon(id, "test ! -e /run/quorate/renewing");
-      await product.converged();
-    }
-  }
-
-  it("receives a VM from a host of the last release, and reports the definition that it left", async () => {
+  it("lets a managed VM migrate, and reports a definition that libvirt has beside Quorate's", async () => {
     await product.converged();
     await soon(2, `quorate vm define ${xmlOf("vm1")}`);
     await soon(8, `virsh define ${xmlOf("vm2")} && quorate vm adopt vm2 --yes`);
+    await product.shell(8, `virsh define ${xmlOf("vm2")}`);
     await runsOn("vm1", 2);
-    await change("checkout", 4);
     await isGuarded(4);
     await soon(2, "quorate vm move vm1 4");
     await runsOn("vm1", 4);
-    await change("checkout", 2, 8);
     await expect
       .poll(async () => (await lineOf("vm2")).troubles, POLL)
       .toEqual([expect.stringContaining("on node 8 has its own definition")]);
@@ -134,15 +113,5 @@ describe.runIf(process.arch === "x64")("the start guard", { timeout: 5 * LIMIT_M
     await soon(8, "grep -A1 -i 'autostart.*vm2' /var/log/libvirt/libvirtd.log | grep -q 'Quorate refuses'");
     await product.shell(8, "virsh autostart --disable vm2");
     await product.converged();
-  });
-
-  it("does not hinder a failover after the hosts have gone back to the last release", async () => {
-    await change(RELEASE, 8, 2, 4);
-    await product.shell(
-      8,
-      "test -x /etc/libvirt/hooks/qemu.d/quorate && grep -q ^vm1 /var/lib/quorate/start-guard/vms",
-    );
-    await product.lab.kill(4);
-    await runsOn("vm1", 8);
   });
 });

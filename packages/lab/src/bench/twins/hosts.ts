@@ -50,8 +50,7 @@ export async function formCluster(
   }
   if (release !== undefined) await installOnDebian(bed.hosts, release);
   const up = ["quorate up --yes", ...bed.hosts.map(managementAddress)];
-  // 7fccb395 chooses 300 or 1000 ms, by the load of the moment.
-  if (token !== undefined || release !== undefined) up.push(`--token ${token ?? DEFAULT_TOKEN_MS}`);
+  if (token !== undefined) up.push(`--token ${token}`);
   if (hasAddress) up.push(`--address ${VIP}/24`);
   const output = (await bed.hosts[0]?.run(up.join(" "), LONG)) ?? "";
   process.stderr.write(output.match(/^(Ring|Token) .*\n/gm)?.join("") ?? "");

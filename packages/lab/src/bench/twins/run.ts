@@ -16,20 +16,17 @@ import { isMissed, STALL_TOKEN_MS, twinsTable } from "./table.ts";
 
 type Variant = { release?: Release; token?: number };
 
-const BASELINE: Release = "7fccb395";
+const BASELINE: Release = "1.1.0";
 const RUNS = 5;
 
 /** Returns the exit code, which is 1 if a target is missed. */
 export async function runTwinBench(): Promise<number> {
-  const releases = RELEASES.slice(RELEASES.indexOf(BASELINE));
   const options = benchCommand("bench:vms", TWIN_SERIES)
     .description(
       "a managed VM beside its unmanaged twin; --only also takes the beginning or the end of a name",
     )
     .option("--twins", "this benchmark")
-    .addOption(
-      new Option("--release <commit>", "run a released version instead of this checkout").choices(releases),
-    )
+    .addOption(new Option("--release <version>", "run a release instead of this checkout").choices(RELEASES))
     .option("--token <ms>", "instead of the 1000 ms that `quorate up` chooses", wholeNumber)
     .parse()
     .opts<BenchOptions & Variant>();
