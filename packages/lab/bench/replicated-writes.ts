@@ -1,10 +1,9 @@
 // Measures writes to a replicated disk against plain DRBD 8.4, on disks whose flushes take time. The two take turns, so
 // that a slow minute of the computer affects both. It exits with 1 if a target is missed.
-// Usage, as root after `npm run setup -- --emulated`: node packages/lab/bench/replicated-writes.ts [FLUSH_MS] [ROUNDS] [7fccb395]
+// Usage, as root after `npm run setup -- --emulated`: node packages/lab/bench/replicated-writes.ts [FLUSH_MS] [ROUNDS]
 import { aligned } from "../src/bench/align-columns.ts";
 import { median } from "../src/emulated/bench/figure.ts";
 import { DATA_GIB, type UserModeHost } from "../src/user-mode/user-mode-host.ts";
-import type { Version } from "../test/storage/power-cuts/cores.ts";
 import { ID, MIB, PowerCutPair } from "../test/storage/power-cuts/pair.ts";
 
 const SIZE_MIB = 64;
@@ -41,8 +40,7 @@ interface Sample {
   readonly flushes: readonly number[];
 }
 
-const [flushMs = "20", rounds = "3", release] = process.argv.slice(2);
-const version: Version = release === "7fccb395" ? release : "checkout";
+const [flushMs = "20", rounds = "3"] = process.argv.slice(2);
 
 /**
  * Puts the file system and a volume for plain DRBD on one slow disk. Its loop device has no FUA, and serves one flush at
@@ -116,7 +114,7 @@ async function compare(pair: PowerCutPair, load: Load): Promise<string[]> {
 for (const fileSystem of ["ext4", "xfs"] as const) {
   await using pair = await PowerCutPair.boot({
     ...{ sizesMib: [SIZE_MIB], strideBytes: MIB, isEmpty: true, sectorBytes: 512 },
-    ...{ fileSystem, versions: [version, version] },
+    fileSystem,
   });
   await Promise.all(pair.cores.members.map(({ host }) => slowDownDisk(host)));
   await pair.launch();

@@ -1,20 +1,17 @@
 // Measures a resync against `resync_bandwidth`, with an idle guest and with one that writes as fast as it can.
-// Usage, as root after `npm run setup -- --emulated`: node packages/lab/bench/resync.ts [MIB_PER_S] [ROUNDS] [5d979295]
-import type { Version } from "../test/storage/power-cuts/cores.ts";
+// Usage, as root after `npm run setup -- --emulated`: node packages/lab/bench/resync.ts [MIB_PER_S] [ROUNDS]
 import { MIB, PowerCutPair } from "../test/storage/power-cuts/pair.ts";
 
 /** How long a resync takes at the full bandwidth. */
 const SECONDS = 20;
 
-const [limit = "20", rounds = "3", release] = process.argv.slice(2);
-const version: Version = release === "5d979295" ? release : "checkout";
+const [limit = "20", rounds = "3"] = process.argv.slice(2);
 const sizeMib = SECONDS * Number(limit);
 
 await using pair = await PowerCutPair.boot({
   sizesMib: [sizeMib],
   strideBytes: MIB,
   isEmpty: true,
-  versions: [version, version],
 });
 const { cores, first, second } = pair;
 // Without this reserve, the network device of User-Mode Linux often hangs once a resync has filled the page cache.

@@ -28,7 +28,7 @@ describe.each(STORED_STATES)("the disks of $release", (stored) => {
       const where = { stateDir: pathOf("state"), configFile: pathOf("etc/cluster.conf") };
       const { store, revision } = await RevisionStore.open(where, tools, logger);
       expect(revision.ref).toMatchObject(stored.newest);
-      expect(tools.read(revision.text)).toMatchObject({ ok: true });
+      expect(tools.read(revision.text, "running.conf")).toMatchObject({ ok: true });
       expect(store.history(100)).toHaveLength(stored.revisions[node] ?? 0);
     });
 
@@ -51,7 +51,8 @@ describe.each(STORED_STATES)("the disks of $release", (stored) => {
       const file = new RecordsFile(pathOf("state/inventory/records.db"), logger);
       const { table } = file.load();
       file.close();
-      expect(table?.entries.size ?? 0).toBe(stored.hasClusterRecords ? stored.vms.length : 0);
+      const keys = [...(table?.entries.keys() ?? [])].filter((key) => key.startsWith("vm/"));
+      expect(keys.toSorted()).toEqual(stored.hasClusterRecords ? stored.vms.map(({ vm }) => `vm/${vm}`) : []);
     });
   });
 });

@@ -112,7 +112,7 @@ describe.runIf(process.arch === "x64")("replicated disks", () => {
   });
 
   it("connect in clear to an older version, and change over when that is upgraded", async () => {
-    await using pair = await PowerCutPair.boot({ ...WIRE_DISKS, versions: ["checkout", "7fccb395"] });
+    await using pair = await PowerCutPair.boot({ ...WIRE_DISKS, versions: ["checkout", "1.1.0"] });
     setEncryption(pair, { isOn: true });
     await pair.launch();
     await pair.untilWhole();

@@ -5,10 +5,10 @@ import { cutAfterScatteredWrites, cutDuringResync } from "./power-cuts/scenarios
 // Debian builds User-Mode Linux only for x86.
 describe.runIf(process.arch === "x64")("no current copy lacks a write after a power cut", () => {
   it("of a resync's target", async () => {
-    await expect(cutDuringResync("checkout")).resolves.toBeUndefined();
+    await expect(cutDuringResync()).resolves.toBeUndefined();
   });
 
   it("of a primary whose activity log has turned over", async () => {
-    await expect(cutAfterScatteredWrites("checkout")).resolves.toBeUndefined();
+    await expect(cutAfterScatteredWrites()).resolves.toBeUndefined();
   });
 });

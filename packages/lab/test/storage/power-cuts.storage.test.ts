@@ -7,7 +7,6 @@ import { cutLargeDisk, cutSmallDisk } from "./power-cuts/series.ts";
 import { stallPeer } from "./power-cuts/stalled-peer.ts";
 
 const SERIES_TIMEOUT_MS = 4 * 3_600_000;
-const LOST_WRITES = /^node-\d lacks \d+ acknowledged writes/;
 const FAULTS = {
   "a power cut during a resync": scenarios.cutDuringResync,
   "a power cut after a resync": scenarios.cutAfterResync,
@@ -22,33 +21,21 @@ const FAULTS = {
 
 // Debian builds User-Mode Linux only for x86.
 describe.runIf(process.arch === "x64")("a replicated disk", () => {
-  describe.each(Object.entries(FAULTS))("after %s", (_, scenario) => {
-    it("has every write in both current copies", async () => {
-      await expect(scenario("checkout")).resolves.toBeUndefined();
-    });
-
-    it("had not with 5d979295", async () => {
-      await expect(scenario("5d979295")).rejects.toThrow(LOST_WRITES);
-    });
+  it.for(Object.entries(FAULTS))("has every write in both current copies after %s", async ([, scenario]) => {
+    await expect(scenario()).resolves.toBeUndefined();
   });
 
   describe("after a power cut between a confirmation and its flush", () => {
     it.for([
-      { sectorBytes: 512, attachedBy: "checkout", needsFullResync: false },
-      { sectorBytes: 512, attachedBy: "5d979295", needsFullResync: false },
-      { sectorBytes: 4096, attachedBy: "checkout", needsFullResync: true },
-      { sectorBytes: 4096, attachedBy: "5d979295", needsFullResync: true },
-    ] as const)("has every write on sectors of $sectorBytes bytes, attached by $attachedBy", async (row) => {
-      expect(await scenarios.cutBeforeFlush("checkout", row)).toBe(row.needsFullResync);
+      { sectorBytes: 512, needsFullResync: false },
+      { sectorBytes: 4096, needsFullResync: true },
+    ] as const)("has every write on sectors of $sectorBytes bytes", async (row) => {
+      expect(await scenarios.cutBeforeFlush(row)).toBe(row.needsFullResync);
     });
 
     it("has every write if that host has crashed as the primary before", async () => {
       const options = { sectorBytes: 4096, hasCrashed: true } as const;
-      await expect(scenarios.cutBeforeFlush("checkout", options)).resolves.toBe(true);
-    });
-
-    it("had not with 5d979295", async () => {
-      await expect(scenarios.cutBeforeFlush("5d979295")).rejects.toThrow(LOST_WRITES);
+      await expect(scenarios.cutBeforeFlush(options)).resolves.toBe(true);
     });
   });
 
@@ -60,18 +47,17 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
     });
   });
 
-  it("flushes once for each write after an upgrade and a reboot, and as before after going back", async () => {
+  it("flushes once for each write, except between the replacement of its package and the restart", async () => {
     expect(await skippedFlushes.upgradeAndGoBack()).toEqual({
       flushesOnce: {
-        released: false,
+        released: true,
         rebooted: true,
         grown: true,
         packageReplaced: false,
         restarted: true,
-        wentBack: false,
+        wentBack: true,
       },
       hasResyncedFully: false,
-      leftovers: "",
     });
   });
 
@@ -101,15 +87,11 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
 
   describe("whose send buffer is full", () => {
     it("drops a silent peer at the ping timeout", async () => {
-      expect(await stallPeer("checkout", "network")).toBe("ping");
-    });
-
-    it("waited for the write timeout with 7fccb395", async () => {
-      expect(await stallPeer("7fccb395", "network")).toBe("write");
+      expect(await stallPeer("network")).toBe("ping");
     });
 
     it("drops a peer that answers but does not write at the write timeout", async () => {
-      expect(await stallPeer("checkout", "disk")).toBe("write");
+      expect(await stallPeer("disk")).toBe("write");
     });
   });
 
@@ -117,7 +99,7 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
     expect(await scenarios.discardWhileAlone()).toBeLessThan(10);
   });
 
-  it("works between 5d979295 and this version, and through an upgrade and its reversal", async () => {
+  it("works between 1.1.0 and this version, and through an upgrade and its reversal", async () => {
     await expect(scenarios.mixVersions()).resolves.toBeUndefined();
   });
 

@@ -14,8 +14,8 @@ const WAIT_MS = 300_000;
 /** This kernel's nftables cannot filter IP. So this `nft` loads nothing, and IPsec's policies alone keep clear text in. */
 const WITHOUT_NFTABLES = `printf '#!/bin/sh\\n[ $1 = -f ] && cat >/dev/null\\n' >/run/bin/nft; chmod +x /run/bin/nft`;
 
-/** The file of a release is replication-guest.ts, bundled with that commit's packages. */
-export type Version = "checkout" | "5d979295" | "7fccb395";
+/** The file of a release is replication-guest.ts, bundled with that release's packages. */
+export type Version = "checkout" | "1.1.0";
 
 export interface Member {
   readonly host: UserModeHost;

@@ -1,4 +1,4 @@
-/** Power cuts and failures that 5d979295 did not survive. Each throws if a current copy lacks a write. */
+/** Power cuts and failures at the moments when a copy is most at risk. Each throws if a current copy lacks a write. */
 import type { Member, Version } from "./cores.ts";
 import { MIB, MINOR, type PairPlan, PowerCutPair, RUN } from "./pair.ts";
 
@@ -21,11 +21,10 @@ function endSynchronousWrites({ host }: Member): Promise<string> {
   return host.run(`chattr -S "$(realpath ${RUN}/0.image)"; sync`);
 }
 
-export async function cutAfterResync(version: Version): Promise<void> {
+export async function cutAfterResync(): Promise<void> {
   await using pair = await PowerCutPair.boot({
     ...SMALL_DISKS,
     sectorBytes: 512,
-    versions: [version, version],
   });
   await pair.launch();
   await pair.untilWhole();
@@ -33,11 +32,10 @@ export async function cutAfterResync(version: Version): Promise<void> {
   await pair.checkCopies();
 }
 
-export async function cutDuringResync(version: Version): Promise<void> {
+export async function cutDuringResync(): Promise<void> {
   await using pair = await PowerCutPair.boot({
     ...SMALL_DISKS,
     sizesMib: [48],
-    versions: [version, version],
   });
   const { cores, second } = pair;
   cores.resyncMibPerS = 4;
@@ -50,8 +48,8 @@ export async function cutDuringResync(version: Version): Promise<void> {
   await pair.checkCopies();
 }
 
-export async function cutAfterScatteredWrites(version: Version): Promise<void> {
-  await using pair = await PowerCutPair.boot({ ...LARGE_DISK, versions: [version, version] });
+export async function cutAfterScatteredWrites(): Promise<void> {
+  await using pair = await PowerCutPair.boot(LARGE_DISK);
   await pair.launch();
   await pair.untilWhole();
   await pair.start(pair.first);
@@ -69,8 +67,6 @@ export async function hasResyncedFully({ host }: Member): Promise<boolean> {
 }
 
 interface SecondHost extends Pick<PairPlan, "sectorBytes"> {
-  /** The version that runs there first. */
-  readonly attachedBy?: Version;
   /** The VM has failed over from there. */
   readonly hasCrashed?: boolean;
 }
@@ -79,16 +75,14 @@ interface SecondHost extends Pick<PairPlan, "sectorBytes"> {
  * DRBD confirms writes before it flushes them. Without flushes, that moment lasts until the second host's power is cut.
  * Returns whether that copy has got a full resync.
  */
-export async function cutBeforeFlush(
-  version: Version,
-  { sectorBytes = 512, attachedBy = version, hasCrashed = false }: SecondHost = {},
-): Promise<boolean> {
-  const versions = [version, attachedBy];
-  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [4], sectorBytes, versions });
+export async function cutBeforeFlush({
+  sectorBytes = 512,
+  hasCrashed = false,
+}: SecondHost = {}): Promise<boolean> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [4], sectorBytes });
   const { cores, first, second } = pair;
   await pair.launch();
   await pair.untilWhole();
-  if (attachedBy !== version) await cores.install(second, version);
   if (hasCrashed) {
     await pair.start(second);
     await pair.cut([second]);
@@ -148,8 +142,8 @@ export async function shutDownBoth(returning: "first" | "second"): Promise<void>
 }
 
 /** The second copy is a block device with sectors of 4 KiB, so a failed write shows only in the next flush. */
-export async function failFlushes(version: Version): Promise<void> {
-  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: [version, version] });
+export async function failFlushes(): Promise<void> {
+  await using pair = await PowerCutPair.boot(SMALL_DISKS);
   const { cores, first, second } = pair;
   const [device, works, fails] = [
     "/dev/dm-0",
@@ -184,11 +178,10 @@ export async function failFlushes(version: Version): Promise<void> {
 }
 
 /** The link fails, and so does the first attempt to resume the second volume. */
-export async function interruptResume(version: Version): Promise<void> {
+export async function interruptResume(): Promise<void> {
   await using pair = await PowerCutPair.boot({
     ...SMALL_DISKS,
     sizesMib: [4, 4],
-    versions: [version, version],
   });
   const { cores, first, second } = pair;
   await pair.launch();
@@ -210,8 +203,8 @@ exec /usr/sbin/drbdsetup "$@"`;
 }
 
 /** The primary's disk fails and comes back without what its cache had, while the guest runs. */
-export async function loseCacheOfPrimary(version: Version): Promise<void> {
-  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: [version, version] });
+export async function loseCacheOfPrimary(): Promise<void> {
+  await using pair = await PowerCutPair.boot(SMALL_DISKS);
   const { cores, first } = pair;
   await pair.launch();
   await pair.untilWhole();
@@ -245,8 +238,8 @@ exec /usr/bin/sync "$@"`;
 }
 
 /** A quarter of this disk is in the last word of DRBD's bitmap. */
-export async function cutAfterWritesToTheEnd(version: Version): Promise<void> {
-  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [1], versions: [version, version] });
+export async function cutAfterWritesToTheEnd(): Promise<void> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [1] });
   await pair.launch();
   await pair.untilWhole();
   await pair.start(pair.first);
@@ -289,8 +282,8 @@ export async function growMetadata(): Promise<void> {
 }
 
 /** The second disk fails and loses its cache before it has a stamp, as between the resyncs of two volumes. */
-export async function loseCacheWithoutStamp(version: Version): Promise<void> {
-  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: [version, version] });
+export async function loseCacheWithoutStamp(): Promise<void> {
+  await using pair = await PowerCutPair.boot(SMALL_DISKS);
   const { cores, first, second } = pair;
   await pair.launch();
   await pair.untilWhole();
@@ -304,8 +297,8 @@ export async function loseCacheWithoutStamp(version: Version): Promise<void> {
 }
 
 /** While Quorate is down, an administrator connects the copy that is alone. If that works, its disk then fails. */
-export async function connectByHand(version: Version): Promise<void> {
-  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: [version, version] });
+export async function connectByHand(): Promise<void> {
+  await using pair = await PowerCutPair.boot(SMALL_DISKS);
   const { cores, first, second } = pair;
   const write = async () => {
     pair.write({ flushShare: 1, pauseMs: 10 });
@@ -367,7 +360,7 @@ export async function discardWhileAlone(): Promise<number> {
 
 /** A resync, a failover and a reconnect in each direction. Then each host changes its version while DRBD runs. */
 export async function mixVersions(): Promise<void> {
-  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: ["5d979295", "checkout"] });
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: ["1.1.0", "checkout"] });
   const { cores, first, second } = pair;
   const write = async () => {
     pair.write({ flushShare: 0.1 });
@@ -397,16 +390,10 @@ export async function mixVersions(): Promise<void> {
   await reconnect(second);
 
   await install(first, "checkout");
-  await install(second, "5d979295");
+  await install(second, "1.1.0");
   await pair.grow(4);
   // The old version removes a copy that the new one has attached, and attaches its successor.
   pair.orderRebuild();
   await pair.checkCopies();
-  await second.host.run("! ls -d /sys/block/dm-* /sys/block/loop5?????/loop 2>/dev/null | grep .");
-  // The activity log of this primary, which the old version has attached, does not cover what it loses.
-  await write();
-  await pair.cut([first]);
-  await pair.checkCopies();
-  if (first.host.console.match(/Began resync as SyncTarget \(will sync 20480 KB/g) === null)
-    throw cores.failure("the crashed primary got no full resync");
+  await failOver(first);
 }

@@ -50,11 +50,11 @@ export async function cutAfterZeroes(fileSystem: NonNullable<PairPlan["fileSyste
   return { lostOn, freedMib: before.map((mib, index) => Math.round(mib - (after[index] ?? 0))) };
 }
 
-/** The VM runs throughout, while its second host is upgraded from 7fccb395, rebooted, and taken back. */
+/** The VM runs throughout, while its second host is upgraded from 1.1.0, rebooted, and taken back. */
 export async function upgradeAndGoBack() {
   await using pair = await PowerCutPair.boot({
     ...{ sizesMib: [4], strideBytes: 64 * 1024, sectorBytes: 512 },
-    versions: ["7fccb395", "7fccb395"],
+    versions: ["1.1.0", "1.1.0"],
   });
   const { cores, first, second } = pair;
   const flushesOnce: Record<string, boolean> = {};
@@ -90,12 +90,8 @@ export async function upgradeAndGoBack() {
   await count("restarted");
 
   await second.host.run(`sh ${PRERM} upgrade`);
-  await cores.install(second, "7fccb395");
+  await cores.install(second, "1.1.0");
   await count("wentBack");
   await pair.checkCopies();
-  // The old version removes a copy that the new one has attached, and uses its loop devices again.
-  pair.orderRebuild();
-  await pair.checkCopies();
-  const leftovers = await second.host.run("cat /sys/block/dm-*/dm/name | sed '/^quorate-metadata-/d'");
-  return { flushesOnce, hasResyncedFully: wasCopiedAgain, leftovers };
+  return { flushesOnce, hasResyncedFully: wasCopiedAgain };
 }

@@ -1,16 +1,14 @@
 /** The second host stops taking writes while the first has more to send than its socket holds. */
-import type { Version } from "./cores.ts";
 import { MIB, MINOR, PowerCutPair } from "./pair.ts";
 
 /** It spares the guest's only numbered block, and ends when the first host has gone on alone. */
 const LARGE_WRITE = `dd if=/dev/zero of=/dev/drbd${MINOR} bs=8M seek=1 count=1 oflag=direct`;
 
 /** Returns which of DRBD's timeouts has ended the connection. It throws if a copy then lacks a write. */
-export async function stallPeer(version: Version, part: "network" | "disk"): Promise<"ping" | "write"> {
+export async function stallPeer(part: "network" | "disk"): Promise<"ping" | "write"> {
   await using pair = await PowerCutPair.boot({
     sizesMib: [16],
     strideBytes: 16 * MIB,
-    versions: [version, version],
   });
   const { first, second } = pair;
   await pair.launch();
