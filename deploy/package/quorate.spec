@@ -27,6 +27,9 @@ the dead host, and distributes the configuration.
 mkdir -p %{buildroot}
 cp -al %{tree}/. %{buildroot}
 
+%pre
+@PREINST@
+
 %post
 systemd-sysusers quorate.conf
 # `quorate upgrade --back` needs this package's file later, and rpm cannot rebuild it. The package manager has it open now.

@@ -20,10 +20,9 @@ export async function buildRpm(plan: Plan, output: string): Promise<Program[]> {
   const directory = dirname(output);
   const read = (path: string) => readFileSync(join(import.meta.dirname, path), "utf8");
   const spec = join(directory, "quorate.spec");
-  writeFileSync(
-    spec,
-    read("quorate.spec").replace("@PRERM@", () => read("maintainer-scripts/prerm").replaceAll("%", "%%")),
-  );
+  const script = (_: string, name: string) =>
+    read(`maintainer-scripts/${name.toLowerCase()}`).replaceAll("%", "%%");
+  writeFileSync(spec, read("quorate.spec").replaceAll(/@(PREINST|PRERM)@/g, script));
   const macros = {
     _topdir: directory,
     _dbpath: join(directory, "db"),

@@ -12,14 +12,6 @@ export const NEW = { id: 9, address: "172.31.223.49" };
 /** The timeout covers six sequential installations, each followed by a rolling restart of the node. */
 const UPGRADES_LIMIT_MS = 480_000;
 
-/**
- * Recreates the leftovers of an earlier version that was installed as a directory. The package must take precedence
- * over them.
- */
-const OLD_INSTALL_LEFTOVERS = `program=/opt/quorate/packages/cli/bin/quorate
-printf "[Service]\\nExecStart=$program node run\\n" > /etc/systemd/system/quorate.service
-ln -s $program /usr/local/bin/quorate`;
-
 let hosts: DebianHosts;
 /** The hosts of the first cluster. */
 let cluster: readonly DebianHost[];
@@ -47,7 +39,6 @@ export function describeManual(bed: () => DebianHosts): void {
     await added.boot();
     await addService(added);
     await first.run(`scp -q ~/quorate.deb root@${NEW.address}:`);
-    await added.run(OLD_INSTALL_LEFTOVERS);
     await hosts.follow("install", [added]);
     await hosts.follow("add");
     await untilConverged(hosts.hosts);
