@@ -30,8 +30,6 @@ RUN ln -s /opt/quorate/packages/cli/bin/quorate /usr/local/bin/quorate \
  && ln -s quorate /usr/local/bin/corolistener \
  && ln -s quorate /usr/local/bin/corosync-quorumtool \
  && ln -s /opt/quorate/node /usr/local/bin/node
-# The health check in the compose.yaml of release 998cd12 expects Node at this path.
-RUN mkdir -p /opt/quorate/.toolchain/node_modules/.bin && ln -s /opt/quorate/node /opt/quorate/.toolchain/node_modules/.bin/
 COPY deploy/compose/healthy.mjs /opt/quorate/
 # With this set, commands that need the Debian package and systemd report that, and a libvirt that is not visible from
 # the container is not assumed to be absent.

@@ -13,8 +13,8 @@ const STATUS = JSON.stringify({
 }).replace('"ID"', "$node");
 
 /**
- * Stands in for ssh and for three hosts, and runs none of the scripts. The hosts have version 2.0 and have saved 1.0.
- * On node 8, FAULT makes either the installation of 1.0 fail or Quorate's start.
+ * Stands in for ssh and for three hosts, and runs none of the scripts. The hosts have version 2.0 and have saved 1.1.
+ * On node 8, FAULT makes either the installation of 1.1 fail or Quorate's start.
  */
 const SSH = String.raw`#!/bin/sh
 case "$*" in
@@ -24,23 +24,21 @@ case "$*" in
 esac
 node=$(echo "$*" | sed 's/.* node\(.\)\.invalid .*/\1/')
 script=$(cat)
-echo "$script" | grep -o -e "touch -d '.*'" -e 'rm -f .*clear-replication' >> "$0.requests.$node"
+echo "$script" | grep -x 'rm -f .*clear-replication' >> "$0.requests.$node"
 case $script in *from=*before*)
   if [ "$node $FAULT" = "8 install" ]; then echo "No space left on device" >&2; exit 1; fi
   touch "$0.$node"
 esac
 mark=$(echo "$script" | sed -n 's/^mark=//p' | tr -d "'")
 version=2.0 state=active
-if [ -e "$0.$node" ]; then version=1.0; fi
-if [ "$node $version" = "8 1.0" ]; then state=failed; fi
+if [ -e "$0.$node" ]; then version=1.1; fi
+if [ "$node $version" = "8 1.1" ]; then state=failed; fi
 cat <<END
 
 $mark version
 $version
 $mark package-before
-1.0
-$mark keys-before
-yes
+1.1
 $mark units
 Id=quorate.service
 ActiveState=$state
@@ -57,8 +55,8 @@ END
 `;
 
 it.each([
-  { fault: "start", code: "REQUEST_TIMEOUT", upgraded: "node4.invalid, node8.invalid", held: [8] },
-  { fault: "install", code: "TOOL_FAILED", upgraded: "node4.invalid", held: [] },
+  { fault: "start", code: "REQUEST_TIMEOUT", upgraded: "node4.invalid, node8.invalid" },
+  { fault: "install", code: "TOOL_FAILED", upgraded: "node4.invalid" },
 ])("an upgrade that stops at a failed $fault names the hosts that have the new version", async (row) => {
   vi.stubEnv("FAULT", row.fault);
   const directory = temporaryDirectory();
@@ -77,10 +75,10 @@ it.each([
   const error = await upgrade([], { back: true, yes: true, via }, output).catch((thrown: unknown) => thrown);
   expect(error).toMatchObject({
     code: row.code,
-    message: mentioning(`version 1.0 already: ${row.upgraded}.`),
+    message: mentioning(`version 1.1 already: ${row.upgraded}.`),
   });
   expect(String(error)).not.toContain("node2");
-  // Only a host that has the older package, and may still run the newer processes, has to stay in clear.
+  // The request of an installation is removed only on a host that has proved to run the older version.
   const requests = (node: number) => readFileSync(join(directory, `ssh.requests.${node}`), "utf8");
-  expect(NODES.filter((node) => !requests(node).endsWith("clear-replication\n"))).toEqual(row.held);
+  expect(NODES.filter((node) => requests(node) !== "")).toEqual([4]);
 });

@@ -29,7 +29,7 @@ export function isReplacementDue(holders: readonly string[], nodes: Listed): boo
 export interface CertificateKnowledge {
   readonly self: NodeId;
   readonly own: CertificateStatus;
-  /** The other members. `unsupported` is a version that cannot replace the certificate. */
+  /** The other members. `unsupported` is a host that cannot read its certificate. */
   readonly others: ReadonlyMap<NodeId, CertificateStatus | "unsupported" | "silent">;
   readonly nowS: number;
 }

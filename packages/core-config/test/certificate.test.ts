@@ -52,7 +52,7 @@ it("spreads the newest certificate, unless its own replacement is due", () => {
   expect(stepWith(fine, { ...due, generation: 7 })).toEqual({ kind: "replace", generation: 8 });
 });
 
-it("asks a silent member again, but not an older version", () => {
+it("asks a silent member again, but not one that cannot read its certificate", () => {
   expect(stepWith(fine, "silent")).toEqual({ kind: "wait" });
   expect(stepWith(fine, "unsupported")).toEqual({ kind: "done" });
 });

@@ -41,14 +41,10 @@ export {
   INSTALL_SCRIPT,
   installStoredScript,
   SAVE_PACKAGE_SCRIPT,
-  toDirectoryScript,
   ALLOW_ENCRYPTION_SCRIPT,
   WITHDRAW_CLEAR_REPLICATION_SCRIPT,
-  ANNOUNCE_DOWNGRADE_SCRIPT,
   CLEAR_REPLICATION_SCRIPT,
-  HOLD_CLEAR_REPLICATION_SCRIPT,
   AWAIT_ROLLING_RESTART_SCRIPT,
-  END_DOWNGRADE_SCRIPT,
 } from "./plan/scripts/package.ts";
 export { planRecovery, type Recovery, type RecoveryStep } from "./plan/recovery.ts";
 export {

@@ -142,7 +142,7 @@ export function runningHosts(names: readonly string[] = ["a", "b", "c"]): Map<st
       const facts = stockHost(node);
       const running: HostFacts = {
         ...facts,
-        version: "0.1.0",
+        version: "1.1.0",
         isPackaged: true,
         keys: "keys",
         clusterMark: "mark",

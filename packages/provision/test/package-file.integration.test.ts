@@ -31,7 +31,6 @@ test("reads a package's version and architecture, compressed or not, and refuses
       format: "deb",
       version: "1.2+3",
       architecture: "arm64",
-      knowsHostKeys: false,
       features: ["one", "two"],
     });
   }

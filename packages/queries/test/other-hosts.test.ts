@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { askOtherHost, recentAnswers } from "../src/status/other-hosts.ts";
 
 it.each<[string, Record<string, ErrorCode>, string[]]>([
-  ["an older version is no problem", { supervisor: "BUS_UNREACHABLE" }, []],
+  ["a supervisor that restarts is no problem", { supervisor: "BUS_UNREACHABLE" }, []],
   [
     "a missing route is one",
     { supervisor: "BUS_UNREACHABLE", membership: "BUS_UNREACHABLE" },

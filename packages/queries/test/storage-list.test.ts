@@ -1,4 +1,4 @@
-import { HostNames, type StorageCatalog, type StorageProbes, type UsedStorage } from "@quorate/contracts";
+import { HostNames, type StorageProbes, type UsedStorage } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { StorageListSchema } from "../src/storage/schema.ts";
 import { storageList } from "../src/storage/storage-list.ts";
@@ -8,8 +8,8 @@ import { copy, replicated } from "./vm-fixture.ts";
 const storage = (name: string, probes: string[]): UsedStorage => ({
   ...{ name, kind: "any", fencing: "lease", probes, vms: ["vm10", "vm2"] },
 });
-const catalog = (storages: UsedStorage[], olderHosts: StorageCatalog["olderHosts"] = []) => ({
-  ...{ storages, olderHosts, unreadVms: [] },
+const catalog = (storages: UsedStorage[]) => ({
+  ...{ storages, olderHosts: [], unreadVms: [] },
 });
 const probes = (answering: string[], gone: string[] = []): StorageProbes => ({
   answering,
@@ -17,25 +17,20 @@ const probes = (answering: string[], gone: string[] = []): StorageProbes => ({
 });
 
 describe("the list of storages", () => {
-  it("never counts a dead host, an older one or a missing probe as reaching a storage", () => {
+  it("never counts a dead host or a missing probe as reaching a storage", () => {
     const cannotProbe = { answering: [], failing: [{ name: "a", isGone: false, why: "no tool" }] };
-    const older = [
-      { node: 4, gone: [] },
-      { node: 5, gone: ["a"] },
-    ];
     const byHost = [probes(["a"]), probes([], ["a"]), null, null, null, probes([]), cannotProbe];
     const list = storageList(
-      catalog([storage("one", ["a"])], older),
+      catalog([storage("one", ["a"])]),
       new Map(byHost.map((each, index) => [index + 1, each])),
     );
     expect(StorageListSchema.parse(list)).toEqual(list);
-    expect(list).toMatchObject({ silentHosts: [3], olderHosts: [4, 5] });
+    expect(list).toMatchObject({ silentHosts: [3, 4, 5], olderHosts: [] });
     expect(list.storages[0]).toMatchObject({
       vms: ["vm2", "vm10"],
-      reach: { yes: [1], partly: [], no: [2, 5], unknown: [3, 4, 6, 7] },
+      reach: { yes: [1], partly: [], no: [2], unknown: [3, 4, 5, 6, 7] },
       failures: [
         { probe: "a", nodes: [2], isGone: true, why: "refused" },
-        { probe: "a", nodes: [5], isGone: true, why: null },
         { probe: "a", nodes: [7], isGone: false, why: "no tool" },
       ],
     });

@@ -52,10 +52,9 @@ describe("the state of a VM that was last reported running", () => {
     expect(displayed(own)).toEqual(waits(state));
   });
 
-  it("is unknown on a host that is cut off, and under a master of an older version", () => {
+  it("is unknown on a host that is cut off", () => {
     const own = answer({ silent: [2] });
     expect(displayed(own, null)).toEqual(waits("unknown"));
-    expect(displayed(own, answer({ silent: undefined }))).toEqual(waits("unknown"));
   });
 
   it("ends the line of a crashed VM with the command to run, whatever other notes it has", () => {

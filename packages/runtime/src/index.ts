@@ -58,7 +58,7 @@ export {
   sealCertificate,
   storeSharedCertificate,
 } from "./pki/shared-certificate.ts";
-export { runningServerConfPath, serverConfPath } from "./bus/server-files.ts";
+export { serverConfPath } from "./bus/server-files.ts";
 
 // State that outlives a process, on disk or in the run directory.
 export {

@@ -47,13 +47,6 @@ const INTERNAL_SUBJECTS = NODES.flatMap((node) => [
   notifySubject(CLUSTER, node),
 ]);
 
-/** Puts the reader's permissions of 7fccb395 into a server's configuration. */
-const asReleased = (conf: string) =>
-  conf.replace(
-    /deny: \[\s*"quorate[^\]]*\]/,
-    'deny: ["quorate.v1.*.*.local.>", "quorate.v1.*.*.request.>", "quorate.v1.*.*.machines.>", "quorate.v1.*.*.renewal"]',
-  );
-
 /** Returns every subscription below `quorate.v1` that matches the subject. */
 function patternsOf(subject: string): string[] {
   const expand = ([first, ...rest]: string[]): string[] =>
@@ -61,8 +54,8 @@ function patternsOf(subject: string): string[] {
   return expand(subject.split(".").slice(2)).map((tail) => `quorate.v1${tail}`);
 }
 
-/** Starts two servers as 7fccb395 configures them. Readers connect to the first. */
-async function startReleasedPair() {
+/** Starts two servers. Readers connect to the first. */
+async function startPair() {
   const hosts = NODES.map((nodeId) => {
     const directory = temporaryDirectory();
     onTestFinished(() => rmSync(directory, { recursive: true }));
@@ -84,7 +77,7 @@ async function startReleasedPair() {
         messageIdentity(host, config, "x"),
         port,
       );
-      const server = new NatsFixture(asReleased(conf));
+      const server = new NatsFixture(conf);
       onTestFinished(() => server.remove());
       await server.start();
       const login = async (user: "service" | "reader") => {
@@ -93,12 +86,7 @@ async function startReleasedPair() {
         onTestFinished(() => connection.close());
         return connection;
       };
-      const reload = async (version: "checkout" | "released") => {
-        const from = server.log.length;
-        server.rewrite(version === "checkout" ? conf : asReleased(conf));
-        await until("reloaded", () => server.log.includes("Reloaded server configuration", from));
-      };
-      return { login, reload, service: await login("service") };
+      return { login, service: await login("service") };
     }),
   );
   if (near === undefined || far === undefined) throw new Error("two nodes");
@@ -134,12 +122,11 @@ async function startReleasedPair() {
       return subjects.splice(0);
     };
   };
-  return { near, far, publishEverything, subscribe };
+  return { publishEverything, subscribe };
 }
 
 it.each([{}, { queue: "workers" }])("no wildcard receives an internal message, with %o", async (options) => {
-  const { near, publishEverything, subscribe } = await startReleasedPair();
-  await near.reload("checkout");
+  const { publishEverything, subscribe } = await startPair();
   const samples = [
     localSubject(CLUSTER, 1, "grant"),
     vmSubject(CLUSTER, 2, "tunnel"),
@@ -166,22 +153,14 @@ it.each([{}, { queue: "workers" }])("no wildcard receives an internal message, w
   expect(leaking).toEqual([]);
 });
 
-it("connected readers get every event through an upgrade and its reversal", async () => {
-  const { near, far, publishEverything, subscribe } = await startReleasedPair();
+it("a reader gets every event that its subscription matches", async () => {
+  const { publishEverything, subscribe } = await startPair();
   const readers = [];
   for (const pattern of patternsOf(eventSubject(CLUSTER, 2, "quorum", "role_changed"))) {
     const events = EVENT_SUBJECTS.filter((subject) => patternsOf(subject).includes(pattern));
     readers.push({ pattern, events, take: await subscribe(pattern) });
   }
-  for (const [server, version] of [
-    [near, "checkout"],
-    [far, "checkout"],
-    [far, "released"],
-  ] as const) {
-    await server.reload(version);
-    await publishEverything();
-    for (const { pattern, events, take } of readers) {
-      expect(await take(), pattern).toEqual([...events, ...events]);
-    }
-  }
+  await publishEverything();
+  for (const { pattern, events, take } of readers)
+    expect(await take(), pattern).toEqual([...events, ...events]);
 });

@@ -1,6 +1,6 @@
 /**
  * Delays the planned replacement of a process that a live migration depends on. Early in the migration, that would abort
- * it. At its end it would lengthen the guest's pause, or restart it if the successor is an earlier version.
+ * it. At its end it would lengthen the guest's pause.
  */
 import { type InstanceState, nullIfExpected, type Reason } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";

@@ -25,7 +25,7 @@ export function isOutdated(program: Program, pid: number): boolean {
   return build !== "" && buildOfRunning(pid) !== build;
 }
 
-/** Returns null if an older supervisor set no digest. */
+/** Returns null if the process has just exited. */
 function buildOfRunning(pid: number): string | null {
   try {
     const variables = readFileSync(`/proc/${pid}/environ`, "utf8").split("\0");

@@ -19,8 +19,7 @@ const FREE_SPACE_POLL_MS = 1000;
 const MARKER = "renewing";
 
 /**
- * From least to most critical, so that a broken build shows where it does no harm. The nats-server follows the
- * config-distributor, whose older versions would not keep its configuration current.
+ * From least to most critical, so that a broken build shows where it does no harm.
  */
 const ORDER = [
   "journal",

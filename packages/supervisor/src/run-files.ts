@@ -6,7 +6,7 @@ import {
   BusCredentialsSchema,
   type NodeFile,
   readRunFile,
-  runningServerConfPath,
+  serverConfPath,
   type Users,
   writeMembershipFiles,
   writeRunFileSync,
@@ -90,7 +90,7 @@ function knownPassword(path: string): string | undefined {
 /** Recovers a password from nats-server's configuration, because the processes that are still running know no other. */
 function servedPassword(runDir: string, user: string): string | undefined {
   try {
-    const text = readFileSync(runningServerConfPath(runDir), "utf8");
+    const text = readFileSync(serverConfPath(runDir), "utf8");
     return new RegExp(`user: "${user}", password: "([A-Za-z0-9_-]{32})"`).exec(text)?.[1];
   } catch {
     return undefined;

@@ -6,11 +6,7 @@ import type { FastifyInstance } from "fastify";
 import type { ConsoleDeps, ConsoleServer, ListenerKind } from "@quorate/console-server";
 import { routeWebSocketUpgrades } from "./websocket-upgrades.ts";
 
-/**
- * The console's entry point, relative to this file: in the bundle, and in a checkout that is not built. The bundle must
- * not be named console.js: a journal older than 1.0.0 that still runs during an upgrade would load it, and call methods
- * that it does not have.
- */
+/** The console's entry point, relative to this file: in the bundle, and in a checkout that is not built. */
 const PROGRAMS = ["console-server.js", "console-main.ts"];
 
 /** Routes requests to the console, and loads the console's code only when the first one arrives. */

@@ -1,4 +1,4 @@
-/** The console of node 4 on a real bus. The VM `web` runs on node 2 with a display that echoes, and node 4 is older. */
+/** The console of node 4 on a real bus. The VM `web` runs on node 2 with a display that echoes. */
 import { createHash } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

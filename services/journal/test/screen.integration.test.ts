@@ -97,10 +97,9 @@ describe("a VM's screen in the console", () => {
     for (const { ended } of screens) expect(await ended).toMatchObject({ code: "LOGIN_REFUSED" });
   });
 
-  it("tells an unknown VM, a stopped one, an older host and a lost host apart", async () => {
+  it("tells an unknown VM, a stopped one and a lost host apart", async () => {
     expect(await connect("none").ended).toMatchObject({ code: "MACHINE_UNKNOWN" });
     expect(await connect("old").ended).toMatchObject({ hint: mentioning("vm start old") });
-    expect(await connect("raw").ended).toMatchObject({ message: mentioning("node 4", "version") });
     const { socket, ended } = await openWeb();
     await site.vmHost.close();
     socket.send(Buffer.from("key"));

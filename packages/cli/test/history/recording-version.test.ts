@@ -33,7 +33,7 @@ it("a service of another build is accepted only with --force", () => {
   expect(readRecording(path, true).services).toHaveLength(1);
 });
 
-it("a service of release 7f31c106 is refused even with --force", () => {
+it("a service with another format is refused even with --force", () => {
   const path = recordService("0.1.0", 3);
   expect(() => readRecording(path, true)).toThrow(REFUSAL);
 });

@@ -15,17 +15,17 @@ const REQUEST = {
   scratch: { path: "/dev/mapper/spare", luns: [SPARE], volume: "", partition: "" },
 };
 
-/** `change` applies to the second LUN. Null stands for a host of an older version. */
-function host(node: number, change: Partial<LunBehaviour> | null = {}): SurveyedHost {
+/** `change` applies to the second LUN. */
+function host(node: number, change: Partial<LunBehaviour> = {}): SurveyedHost {
   const luns = [ONE, TWO, SPARE].map((wwid) => ({
     ...{ wwid, ports: ["LIO at 10.0.9.1"], downPaths: [], foreign: null },
-    ...(change === null ? {} : { behaviour: { ...USUAL, ...(wwid === TWO ? change : {}) } }),
+    behaviour: { ...USUAL, ...(wwid === TWO ? change : {}) },
   }));
   return { node, luns, isDrained: false, users: [], scratchContent: [] };
 }
 
-it("hosts and LUNs that behave alike share their findings, and an older host is unknown", () => {
-  expect(findingsOf([ONE, TWO], [host(1), host(2), host(3, null)])).toMatchObject([
+it("hosts and LUNs that behave alike share their findings", () => {
+  expect(findingsOf([ONE, TWO], [host(1), host(2)])).toMatchObject([
     {
       setting: "no_path_retry",
       isWarning: false,
@@ -34,7 +34,6 @@ it("hosts and LUNs that behave alike share their findings, and an older host is 
       message: mentioning("12"),
     },
     { setting: "tas", isWarning: false, nodes: [1, 2] },
-    { setting: "all", nodes: [3] },
   ]);
 });
 

@@ -1,4 +1,4 @@
-import type { SanSurvey } from "@quorate/contracts";
+import type { LunBehaviour, SanSurvey } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { expect, it } from "vitest";
 import { planTest, type SurveyedHost, type TestRequest } from "../../src/commands/storage/test-plan.ts";
@@ -19,9 +19,13 @@ const LEGACY: SanSurvey["users"][number] = {
   luns: [DATA],
   usesScratch: false,
 };
+const BEHAVIOUR: LunBehaviour = {
+  ...{ activePaths: ["/dev/sdb"], standbyPaths: [], unavailablePaths: [] },
+  ...{ noPathRetry: 12, hasReservationKey: false, answersAborted: true, timeoutS: 30 },
+};
 
 function lun(wwid: string, change: Partial<SanSurvey["luns"][number]> = {}) {
-  return { wwid, ports: ["LIO at 10.0.9.1"], downPaths: [], foreign: null, ...change };
+  return { wwid, ports: ["LIO at 10.0.9.1"], downPaths: [], foreign: null, behaviour: BEHAVIOUR, ...change };
 }
 
 function host(node: number, change: Partial<SurveyedHost> = {}): SurveyedHost {

@@ -107,10 +107,10 @@ describe("status and vm show", () => {
     ]);
   });
 
-  it("show unverified copies, also under an older master, but not as a problem", () => {
-    const { problems, rows } = shown(known({ state: "unverified", olderHosts: [2] }), known());
+  it("show unverified copies, but not as a problem", () => {
+    const { problems, rows } = shown(known({ state: "unverified" }));
     expect(problems).toEqual([]);
-    expect(rows).toMatch(/unverified.*upgrade of node 2/);
+    expect(rows).toContain("unverified");
   });
 
   it("show the time that a resync still needs", () => {

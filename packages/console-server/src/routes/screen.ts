@@ -47,7 +47,7 @@ export const screenRoutes: FastifyPluginAsyncZod = async (app) => {
   });
 };
 
-/** Node sets `upgrade` only if the listener has given up the connection, which an older journal never does. */
+/** Node sets `upgrade` only if the request asks for another protocol, and the listener has given up the connection. */
 async function requireUpgrade({ raw }: FastifyRequest): Promise<void> {
   if ("upgrade" in raw && raw.upgrade === true) return;
   const hint = "A proxy in front of the console must pass on the headers Upgrade, Connection and Host.";

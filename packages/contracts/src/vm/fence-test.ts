@@ -43,7 +43,7 @@ export const SanSurveySchema = z.object({
       /** Why the LUN's keys or reservation are not Quorate's to change, or null. */
       foreign: z.string().nullable(),
       /** A host of an older version sends none. */
-      behaviour: LunBehaviourSchema.optional(),
+      behaviour: LunBehaviourSchema,
     }),
   ),
   users: z.array(

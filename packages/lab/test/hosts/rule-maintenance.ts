@@ -1,5 +1,5 @@
 /** What a rollback, a restore and the removal of a host do with rules. Each test builds on the one before. */
-import { EXIT_CODES, ROUTES_FEATURE } from "@quorate/contracts";
+import { EXIT_CODES } from "@quorate/contracts";
 import { expect, it } from "vitest";
 import type { DebianHost } from "../../src/debian/debian-host.ts";
 import type { DebianHosts } from "../../src/debian/debian-hosts.ts";
@@ -9,14 +9,11 @@ import { untilConverged } from "./stock-cluster.ts";
 const POLL = { timeout: 60_000, interval: 1000 };
 const LONG = { timeoutMs: 300_000 };
 
-/** Saves the same programs on every host as its previous version, which declares neither rules nor routes. */
+/** Saves the same programs on every host as its previous version, which declares the features of 1.1.0. */
 const SAVE_PREVIOUS = `set -e; dpkg-deb --raw-extract ~/quorate.deb /tmp/old
-sed -i -E 's/^Version: .*/&~old/; /^Features:/s/ (vm-rules|${ROUTES_FEATURE})//g' /tmp/old/DEBIAN/control
+sed -i -E 's/^Version: .*/&~old/; /^Features:/s/ safe-defaults//' /tmp/old/DEBIAN/control
 dpkg-deb --build -Zgzip -z1 /tmp/old /tmp/old.deb; rm -r /tmp/old`;
 const PACKAGES = "/var/cache/quorate/packages";
-
-const applyEdited = (edit: string) =>
-  `quorate config show | sed '${edit}' > /root/new.conf; quorate config apply /root/new.conf`;
 
 /** Runs the commands with which a hint ends. */
 async function followHint(host: DebianHost, output: string, start: string): Promise<void> {
@@ -38,31 +35,25 @@ export function describeRuleMaintenance(bed: () => DebianHosts, boots: () => num
     expect.poll(() => show(vm), POLL).toMatchObject({ node, state: "running", health: { state: "ready" } });
   let saved: unknown;
 
-  it("keep `upgrade --back` from a version without rules and routes, until they are removed", async () => {
+  it("keep `upgrade --back` from 1.1.0 while a VM has its own shutdown_grace", async () => {
     const { hosts } = bed();
     for (const vm of ["db", "web1", "web2"]) await untilOn(vm, expect.any(Number));
     const before = boots();
     await admin().run(`set -e; quorate config set machines.rebalance=default starts_per_node=2
       quorate vm policy db --hosts 2,4,8 --prefer 8; quorate vm policy web2 --prefer 2,8
       quorate backup /root/cluster.backup
-      ${applyEdited("s/^cluster_ip {/&\\n gateway: 172.31.223.254/")}
       ${SAVE_PREVIOUS}`);
     saved = await rulesOfAll();
+    await admin().run("quorate vm policy db --shutdown-grace 90s");
     for (const host of hosts) {
       await host.run(`mkdir -p ${PACKAGES}`);
       await admin().run(`scp -q /tmp/old.deb root@${host.address}:${PACKAGES}/before.deb`);
     }
-    const back = () => admin().try("quorate upgrade --back --yes", LONG);
-    const both = await back();
-    expect(both.code, both.stdout + both.stderr).not.toBe(0);
-    expect(both.stderr).toContain("gateway");
-    await followHint(admin(), both.stderr, "quorate vm policy");
-    const routes = await back();
-    expect(routes).toMatchObject({ code: both.code, stderr: expect.stringContaining("gateway") as string });
-    expect(routes.stderr).not.toContain("rules");
+    const refused = await admin().try("quorate upgrade --back --yes", LONG);
+    expect(refused.code, refused.stdout + refused.stderr).toBe(EXIT_CODES.unsafeWithoutForce);
     for (const host of hosts) expect(await versionOn(host)).not.toContain("~old");
 
-    await admin().run(applyEdited("/gateway:/d"));
+    await followHint(admin(), refused.stderr, "quorate vm policy");
     await admin().run("quorate upgrade --back --yes", LONG);
     for (const host of hosts) expect(await versionOn(host)).toContain("~old");
     await untilConverged(hosts);

@@ -76,8 +76,7 @@ export function firstCluster(hosts: DebianHosts): readonly DebianHost[] {
 }
 
 export async function statusOf(host: DebianHost): Promise<ProductStatus | null> {
-  // The released version has no API.
-  const output = await host.try(`${question("status").join(" ")} || quorate status --json`);
+  const output = await host.try(question("status").join(" "));
   return output.code === 0 ? StatusSchema.parse(JSON.parse(output.stdout)) : null;
 }
 

@@ -126,7 +126,7 @@ export function leaveFindings(
     const what = `The rules hosts and prefer of ${vms} lose ${name}, and no other node takes its place.`;
     add(false, "UNSAFE", what, "Check them afterwards: quorate vm show NAME");
   }
-  findings.push(...unprotectedFindings(hosts.values(), leaving.id, "They would not leave that host."));
+  findings.push(...unprotectedFindings(hosts.values(), leaving.id));
   if (hostAt(cluster, leaving, hosts) !== null) return findings;
   if (actor.view.includes(leaving.id)) {
     const what = `${name} still runs, but ssh does not reach it.`;

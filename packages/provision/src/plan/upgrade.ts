@@ -10,7 +10,6 @@ import { HostNames, type NodeId } from "@quorate/contracts";
 import { chooseActor } from "./actor.ts";
 import type { HostFacts } from "./inspect/facts.ts";
 import type { Member } from "./members.ts";
-import { unprotectedFindings } from "./unprotected.ts";
 import type { Finding, Hosts } from "./spec.ts";
 
 export type UpgradeStep =
@@ -31,11 +30,8 @@ export interface UpgradePlan {
 export interface Upgrade {
   /** The target version. */
   version: string;
-  /**
-   * Which of the packages stored on each host to install, or "folder" for the directory installation that preceded
-   * them.
-   */
-  from: "next" | "before" | "folder";
+  /** Which of the packages stored on each host to install. */
+  from: "next" | "before";
 }
 
 interface UpgradeHost {
@@ -55,15 +51,11 @@ export function planUpgrade(
 ): UpgradePlan {
   const upgradeHosts = upgradeHostsOf(members);
   const hasMaster = chooseActor(hostsOf(upgradeHosts), null)?.hasMaster === true;
-  const findings = [...members.flatMap(findUnreachable), ...(hasMaster ? [] : [NO_MASTER])];
-  const danger = "A version that does not know that would start them a second time.";
-  findings.push(
-    ...unprotectedFindings(
-      members.map(({ facts }) => facts),
-      null,
-      danger,
-    ),
-  );
+  const findings = [
+    ...members.flatMap(findUnreachable),
+    ...findTooOld(upgradeHosts, version),
+    ...(hasMaster ? [] : [NO_MASTER]),
+  ];
   const outdated = upgradeHosts.filter(({ facts }) => facts.version !== version);
   const unverified = upgradeHosts.filter(
     (upgradeHost) => !outdated.includes(upgradeHost) && !verified.has(upgradeHost.host),
@@ -84,9 +76,7 @@ export function planUpgrade(
 
 function saveSteps(outdated: readonly UpgradeHost[], before: string | undefined): UpgradeStep[] {
   return outdated
-    .filter(
-      ({ facts: { isPackaged, packages, version } }) => isPackaged && packages.before !== (before ?? version),
-    )
+    .filter(({ facts: { packages, version } }) => version !== null && packages.before !== (before ?? version))
     .map(({ host }) => ({ kind: "keep", host }));
 }
 
@@ -105,14 +95,9 @@ function inOrder(outdated: readonly UpgradeHost[], all: readonly UpgradeHost[]):
   return outdated.toSorted((left, right) => rank(left) - rank(right));
 }
 
-/** Returns the version that the host can roll back to: its saved package, or else the old directory installation. */
-function savedVersionOn({ packages }: HostFacts): string | null {
-  return packages.before ?? packages.folder;
-}
-
 /** Returns the versions that every host has, either installed or saved. */
 function commonVersions(upgradeHosts: readonly UpgradeHost[]): string[] {
-  const has = ({ facts }: UpgradeHost) => [facts.version, savedVersionOn(facts)];
+  const has = ({ facts }: UpgradeHost) => [facts.version, facts.packages.before];
   const [first] = upgradeHosts;
   return (first === undefined ? [] : has(first)).flatMap((version) =>
     version !== null && upgradeHosts.every((upgradeHost) => has(upgradeHost).includes(version))
@@ -141,12 +126,9 @@ export function versionBefore(members: readonly Member[]): Upgrade | Finding {
   const common = commonVersions(upgradeHosts);
   const version =
     common.find((each) => !isEverywhere(each, upgradeHosts)) ??
-    common.find((each) => upgradeHosts.every(({ facts }) => savedVersionOn(facts) === each));
-  if (version !== undefined) {
-    const isPackage = upgradeHosts.some(({ facts }) => facts.packages.before === version);
-    return { version, from: isPackage ? "before" : "folder" };
-  }
-  const without = upgradeHosts.find(({ facts }) => savedVersionOn(facts) === null);
+    common.find((each) => upgradeHosts.every(({ facts }) => facts.packages.before === each));
+  if (version !== undefined) return { version, from: "before" };
+  const without = upgradeHosts.find(({ facts }) => facts.packages.before === null);
   return {
     code: "USAGE",
     host: without?.host ?? null,
@@ -160,14 +142,13 @@ export function versionBefore(members: readonly Member[]): Upgrade | Finding {
  * Returns why the host does not count as upgraded, as a phrase that follows its name. Returns null if it is healthy.
  */
 function healthProblemOf({ node, facts }: UpgradeHost, all: readonly UpgradeHost[]): string | null {
-  const { version, status, oldPrograms, isPackaged } = facts;
+  const { version, status, oldPrograms } = facts;
   if (version === null) return "has a half-installed package";
   if (facts.units["quorate"]?.isActive !== true) return "does not run Quorate";
   if (status === null) return "runs Quorate, which does not answer";
   const failedRestart = status.degraded.find(({ code }) => code === "renewal_ended");
   if (failedRestart !== undefined) return reportedText(failedRestart);
-  if (isPackaged && oldPrograms.length > 0)
-    return `still runs processes of the old version: ${oldPrograms.join(", ")}`;
+  if (oldPrograms.length > 0) return `still runs processes of the old version: ${oldPrograms.join(", ")}`;
   if (status.leader === null) return "has no master";
   const view = chooseActor(hostsOf(all), null)?.view ?? [];
   return view.includes(node) ? null : "is not joined";
@@ -187,14 +168,18 @@ export interface HealthBaseline {
   holdsAddress: boolean;
 }
 
-export function healthBaseline(members: readonly Member[]): HealthBaseline {
+/** `expected` has the codes of problems that the upgrade itself causes. */
+export function healthBaseline(members: readonly Member[], expected: readonly string[] = []): HealthBaseline {
   const upgradeHosts = upgradeHostsOf(members);
   return {
     machines: new Map(
       upgradeHosts.flatMap(({ host, facts }) => facts.machines.map((name) => [name, host] as const)),
     ),
     degraded: new Map(
-      upgradeHosts.map(({ host, facts }) => [host, new Set(facts.status?.degraded.map(({ code }) => code))]),
+      upgradeHosts.map(({ host, facts }) => [
+        host,
+        new Set([...expected, ...(facts.status?.degraded ?? []).map(({ code }) => code)]),
+      ]),
     ),
     ill: new Set(
       upgradeHosts
@@ -218,7 +203,7 @@ export function findRegression(
     const { host, facts } = upgradeHost;
     const what = healthProblemOf(upgradeHost, upgradeHosts);
     if (what !== null && (facts.version === version || !before.ill.has(host))) return { host, what };
-    // Upgraded hosts compare their copies of replicated disks, and what they find is older than the upgrade.
+    // A comparison of replicated disks may end during the upgrade, but did not cause the difference that it finds.
     const fresh = facts.status?.degraded.find(
       ({ code }) => code !== "copies_differ" && before.degraded.get(host)?.has(code) !== true,
     );
@@ -251,6 +236,20 @@ function findUnreachable({ node, host, facts, problem }: Member): Finding[] {
   const what = `${node.name === host ? "" : `(${hosts.of(node.id)}) `}cannot be reached: ${problem}`;
   const remedy = `Bring it back, or go on without it: --without ${node.id}. Run this command again later to upgrade that host.`;
   return [{ code: "HOST_UNREACHABLE", host, what, remedy, isFatal: true }];
+}
+
+/** This version forms a cluster only with 1.1.0 and later. The package's preinst checks the same for an older command. */
+function findTooOld(upgradeHosts: readonly UpgradeHost[], target: string): Finding[] {
+  const isTooOld = (version: string | null) => /^(0|1\.0)\./.test(version ?? "");
+  const refusal = { code: "UNSAFE", isFatal: true } as const;
+  if (isTooOld(target)) {
+    const what = `Version ${target} is older than 1.1.0, the oldest to which this version can go back.`;
+    return [{ ...refusal, host: null, what, remedy: "Name the package of 1.1.0: quorate upgrade FILE" }];
+  }
+  const remedy = "Upgrade all hosts to 1.1.0 first, with the `quorate upgrade` of 1.1.0 or of that host.";
+  return upgradeHosts
+    .filter(({ facts }) => isTooOld(facts.version))
+    .map(({ host, facts }) => ({ ...refusal, host, what: `has version ${facts.version}`, remedy }));
 }
 
 const NO_MASTER: Finding = {

@@ -50,7 +50,6 @@ export const packages = {
   enterCache: read("package/enter-cache.sh"),
   installStored: read("package/install-stored.sh"),
   install: read("package/install.sh"),
-  rollBackToDirectory: read("package/roll-back-to-directory.sh"),
   saveInstalled: read("package/save-installed.sh"),
   upload: read("package/upload.sh"),
 };

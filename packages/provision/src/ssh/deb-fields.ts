@@ -10,7 +10,6 @@ export function debFields(archive: Buffer) {
     name: field("Package"),
     version: field("Version"),
     architecture: field("Architecture"),
-    knowsHostKeys: field("Host-Keys") === "yes",
     features: field("Features").match(/\S+/g) ?? [],
   };
 }

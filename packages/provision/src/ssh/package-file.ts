@@ -9,8 +9,6 @@ export interface PackageFile {
   format: string;
   version: string;
   architecture: string;
-  /** Whether this version supports per-host keys. */
-  knowsHostKeys: boolean;
   features: string[];
 }
 

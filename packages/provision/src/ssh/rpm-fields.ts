@@ -18,7 +18,6 @@ export function rpmFields(bytes: Buffer) {
     name: text(TAGS.name),
     version: text(TAGS.version),
     architecture: DEBIAN_ARCHITECTURES[text(TAGS.architecture)] ?? "",
-    knowsHostKeys: true,
     features: header
       .strings(TAGS.provides)
       .flatMap((name) => /^quorate\(feature-(.*)\)$/.exec(name)?.[1] ?? []),

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { EXIT_CODES, SelfTestSchema } from "@quorate/contracts";
+import { SelfTestSchema } from "@quorate/contracts";
 import { readJson } from "../plan/inspect/parse.ts";
 import { shellScript } from "../plan/scripts/shell.ts";
 import type { Finding } from "../plan/spec.ts";
@@ -9,9 +9,7 @@ import type { HostShell } from "./ssh.ts";
 /** Runs the self-test on a host that has Quorate. `lacks` names the kinds of storage that the host cannot use. */
 export async function selfTestOn(shell: HostShell): Promise<{ findings: Finding[]; lacks: string[] }> {
   const mark = randomUUID();
-  const { code, stdout } = await shell.run(shellScript([selfTest], { mark }));
-  // An older version does not know the command.
-  if (code === EXIT_CODES.usage) return { findings: [], lacks: [] };
+  const { stdout } = await shell.run(shellScript([selfTest], { mark }));
   const finding = (what: string, remedy: string, isFatal: boolean): Finding => ({
     code: "UNSAFE",
     host: shell.name,

@@ -25,7 +25,7 @@ export async function askOtherHost(bus: Pick<Bus, "request">, node: NodeId): Pro
     return { node, answers: true, problems, gaps };
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    // The supervisor of an older version does not know the request, and one that restarts is back in a moment.
+    // If membership answers, only the supervisor is restarting, and is back in a moment.
     const alive =
       error.code === "BUS_UNREACHABLE"
         ? await bus.request("membership", "status", node, {}, ASK_LIMIT_MS).catch(() => null)

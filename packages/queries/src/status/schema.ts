@@ -110,7 +110,9 @@ export type NodeLine = z.infer<typeof NodeLineSchema>;
 
 const OtherHostSchema = z.object({
   node: NodeIdSchema,
-  answers: z.boolean().describe("False for a host that is silent on the bus, or has an older version."),
+  answers: z
+    .boolean()
+    .describe("False for a host that is silent on the bus, or whose supervisor is restarting."),
   problems: z.array(ReasonSchema).describe("What is degraded there, unless `degraded` lists it."),
   gaps: z
     .array(z.object({ name: z.string(), detail: z.string() }))

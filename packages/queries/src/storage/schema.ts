@@ -22,7 +22,7 @@ const StorageLineSchema = UsedStorageSchema.extend({
       probe: z.string(),
       nodes: NodesSchema,
       isGone: z.boolean().describe("False: the probe itself could not run."),
-      why: z.string().nullable().describe("Null: a host of an older version does not say."),
+      why: z.string().nullable(),
     }),
   ),
 });
@@ -33,7 +33,7 @@ export const StorageListSchema = z.object({
     .array(StorageLineSchema)
     .describe("A storage is listed once for each way in which its VMs are fenced."),
   silentHosts: NodesSchema.describe("The hosts that did not answer."),
-  olderHosts: NodesSchema.describe("The hosts of a version that reports only what it cannot reach."),
+  olderHosts: NodesSchema.describe("Always empty. It named the hosts of versions before 1.1.0."),
   unreadVms: z.array(z.string()).describe("The VMs whose storage is not known, or not all of it."),
 });
 export type StorageList = z.infer<typeof StorageListSchema>;

@@ -20,7 +20,7 @@ type Results = ReadonlyMap<string, "answers" | Failure>;
 
 /**
  * Asks every host for its probes, and this one for the storages. Another host stands in if this one's
- * failover-actuator is down or of an older version. Throws QuorateError if none answers.
+ * failover-actuator is down. Throws QuorateError if none answers.
  */
 export async function fetchStorageList(
   bus: Bus,
@@ -76,9 +76,7 @@ export function storageList(
   replications: readonly ReplicationLine[] = [],
 ): StorageList {
   const nodes = [...probes.keys()].sort((left, right) => left - right);
-  const older = new Map(catalog.olderHosts.map(({ node, gone }) => [node, gone]));
-  const results = new Map(nodes.map((node) => [node, resultsOf(probes.get(node) ?? null, older.get(node))]));
-  const unanswered = nodes.filter((node) => probes.get(node) === null);
+  const results = new Map(nodes.map((node) => [node, resultsOf(probes.get(node) ?? null)]));
   // Numeric order puts port 9999 before 10809, and vm2 before vm10.
   const { compare } = new Intl.Collator("en", { numeric: true });
   const copiesOf = new Map(replications.map(({ storage, copies }) => [storage, { copies }]));
@@ -96,14 +94,14 @@ export function storageList(
     );
   return {
     storages,
-    silentHosts: unanswered.filter((node) => !older.has(node)),
-    olderHosts: unanswered.filter((node) => older.has(node)),
+    silentHosts: nodes.filter((node) => probes.get(node) === null),
+    olderHosts: [],
     unreadVms: catalog.unreadVms.toSorted(compare),
   };
 }
 
-function resultsOf(probes: StorageProbes | null, reportedGone: readonly string[] = []): Results {
-  if (probes === null) return new Map(reportedGone.map((name) => [name, { isGone: true, why: null }]));
+function resultsOf(probes: StorageProbes | null): Results {
+  if (probes === null) return new Map();
   return new Map<string, "answers" | Failure>([
     ...probes.answering.map((name) => [name, "answers"] as const),
     ...probes.failing.map(({ name, ...failure }) => [name, failure] as const),

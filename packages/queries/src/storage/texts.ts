@@ -105,13 +105,10 @@ function spaceNotes(storages: readonly StorageLine[], hosts: HostNames): string[
 
 /** The sentences below the table: what fails, what is unknown and why, and what cannot fail over by itself. */
 export function storageNotes(list: StorageList, hosts: HostNames): string[] {
-  const { storages, silentHosts, olderHosts, unreadVms } = list;
+  const { storages, silentHosts, unreadVms } = list;
   const unexplained = (line: StorageLine) =>
     (line.reach?.unknown ?? []).filter(
-      (node) =>
-        !silentHosts.includes(node) &&
-        !olderHosts.includes(node) &&
-        !line.failures.some(({ nodes }) => nodes.includes(node)),
+      (node) => !silentHosts.includes(node) && !line.failures.some(({ nodes }) => nodes.includes(node)),
     );
   const unprobed = [...new Set(storages.flatMap(unexplained))].sort((left, right) => left - right);
   const unknownOn = (nodes: readonly NodeId[], why: string) =>
@@ -121,7 +118,6 @@ export function storageNotes(list: StorageList, hosts: HostNames): string[] {
     ...spaceNotes(storages, hosts),
     ...copyNotes(storages, hosts),
     ...unknownOn(silentHosts, "Quorate does not answer there. See: quorate status"),
-    ...unknownOn(olderHosts, "an older version of Quorate reports only what it cannot reach."),
     ...unknownOn(unprobed, "there is no recent result of a probe yet."),
     ...(unreadVms.length === 0
       ? []

@@ -67,10 +67,8 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
   const conflicts = byName(master?.diskConflicts);
   const rules = new Map(own.rules?.map(({ vm, ...rest }) => [vm, rest]));
   const unprotectedWriters = unprotectedOnSan(newest);
-  const replications = replicationsByVm(
-    master?.replicated ?? own.replicated ?? [],
-    (host) => states.isCurrent(host),
-    own.replicated,
+  const replications = replicationsByVm(master?.replicated ?? own.replicated ?? [], (host) =>
+    states.isCurrent(host),
   );
   const lines = [...newest.keys()].sort().flatMap((vm): VmLine[] => {
     const stored = newest.get(vm);
@@ -229,7 +227,7 @@ function byName<Of extends { vm: string }>(all: readonly Of[] = []): ReadonlyMap
   return new Map(all.map((each) => [each.vm, each]));
 }
 
-/** The answer has no merged records, because older hosts send, and older clients read, only the reports. */
+/** The answer holds each host's report, so each VM's newest record is chosen here. */
 function newestOf(reports: readonly VmReport[]): ReadonlyMap<string, { node: NodeId; record: VmRecord }> {
   const stored = reports.flatMap(({ node, records }) => records.map((record) => ({ node, record })));
   const byVm = Map.groupBy(stored, ({ record }) => record.vm);

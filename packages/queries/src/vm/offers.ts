@@ -51,7 +51,7 @@ export function lackWithRemedy(lack: UnmetRequirement): string {
 }
 
 function uncheckedText(nodes: readonly NodeId[]): string {
-  return `it is not known whether ${nodesText(nodes)} can start it (an older version, not checked yet, or its UEFI variables or TPM state are not copied yet)`;
+  return `it is not known whether ${nodesText(nodes)} can start it (not checked yet, or its UEFI variables or TPM state are not copied yet)`;
 }
 
 /** The lines below the table of `vm list`. */

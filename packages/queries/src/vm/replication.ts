@@ -6,18 +6,14 @@ import type { ReplicationLine } from "./copy-texts.ts";
 export function replicationsByVm(
   replicated: readonly ReplicatedVm[],
   isReporting: (host: { node: NodeId }) => boolean,
-  own: readonly ReplicatedVm[] = [],
 ): ReadonlyMap<string, ReplicationLine> {
-  // A master of an earlier version does not pass this on, but this host reads the same reports.
-  const verifications = new Map(own.map(({ storage, verification }) => [storage, verification]));
   return new Map(
     replicated.map(({ vm, ...replication }) => {
-      const verification = replication.verification ?? verifications.get(replication.storage);
       const copies = replication.copies.map((copy) => {
         const { node, paths, isRecordedCurrent } = copy;
         return isReporting(copy) ? copy : { node, paths, isRecordedCurrent, state: null };
       });
-      return [vm, { ...replication, copies, ...(verification === undefined ? {} : { verification }) }];
+      return [vm, { ...replication, copies }];
     }),
   );
 }

@@ -44,7 +44,7 @@ async function managesVms(bus: Bus, nodeId: NodeId): Promise<boolean> {
 /** The filter for a caller that needs only what the hosts report about themselves. */
 export const NO_VMS: VmFilter = { vms: [] };
 
-/** Asks one node. An older version ignores the filter, so the answer may hold all VMs. */
+/** Asks one node. */
 export async function requestVms(bus: Bus, node: NodeId, filter?: VmFilter): Promise<KnownVms> {
   const request = filter === undefined ? {} : { filter };
   return await bus.request("failover-actuator", "machines", node, request, ASK_LIMIT_MS);

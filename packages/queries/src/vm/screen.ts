@@ -8,7 +8,7 @@ import {
 } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { linesOf } from "./lines.ts";
-import { fetchVmKnowledge, NO_VMS, requestVms } from "./requests.ts";
+import { fetchVmKnowledge } from "./requests.ts";
 
 const SERVICE = "failover-actuator";
 const LIMIT_MS = SCREEN_READ_WAIT_MS + 5000;
@@ -25,7 +25,7 @@ export interface RemoteScreen {
 /** Opens a managed VM's screen on its host. `useBus` is called for each request. Throws QuorateError. */
 export async function openScreen(useBus: () => Promise<Bus>, vm: string): Promise<RemoteScreen> {
   const node = await hostOf(await useBus(), vm);
-  const { id } = await openOn(await useBus(), node, vm);
+  const { id } = await (await useBus()).request(SERVICE, "screen-open", node, { vm }, LIMIT_MS);
   return {
     node,
     async read() {
@@ -57,21 +57,4 @@ async function hostOf(bus: Bus, vm: string): Promise<NodeId> {
   const hint =
     line.wanted === "running" ? `See: quorate vm show ${name}` : `Start it: quorate vm start ${name}`;
   throw new QuorateError("MACHINE_NOT_RUNNING", `${vm} is not running, so it has no screen.`, hint);
-}
-
-async function openOn(bus: Bus, node: NodeId, vm: string): Promise<{ id: string }> {
-  const attempt = () =>
-    bus.request(SERVICE, "screen-open", node, { vm }, LIMIT_MS).catch((error: unknown) => {
-      if (error instanceof QuorateError && error.code === "BUS_UNREACHABLE") return null;
-      throw error;
-    });
-  // Nobody takes the request if the host is down or older. Only an older one answers a released request, unless it has
-  // just come back, hence the second attempt.
-  const opened = (await attempt()) ?? (await requestVms(bus, node, NO_VMS).then(attempt));
-  if (opened !== null) return opened;
-  throw new QuorateError(
-    "MESSAGE_INVALID",
-    `${vm} runs on node ${node}, whose version of Quorate cannot show screens.`,
-    "Move the VM to a newer host, or upgrade: quorate upgrade FILE.deb",
-  );
 }

@@ -25,8 +25,7 @@ export class VmStates {
   readonly #hasMaster: boolean;
 
   constructor(own: Known, master: Known | null) {
-    // A master of an older version does not name the silent hosts, but this host gets the same reports.
-    this.#silent = new Set(master?.silent ?? own.silent);
+    this.#silent = new Set((master ?? own).silent);
     const { reports } = master ?? own;
     this.#hypervisorSilent = new Set(
       reports.flatMap(({ node, hypervisorSilent }) => (hypervisorSilent ? node : [])),

@@ -25,7 +25,7 @@ export function verificationText(verification: Verification): string {
   ].join("; ");
 }
 
-function stateText({ state, atMs = 0, differingBytes = 0, olderHosts = [], progress }: Verification): string {
+function stateText({ state, atMs = 0, differingBytes = 0, progress }: Verification): string {
   if (state === "new") return "the copies have not been compared yet";
   if (state === "equal") return `the copies were equal at ${localTime(atMs)}`;
   if (state === "different")
@@ -33,8 +33,7 @@ function stateText({ state, atMs = 0, differingBytes = 0, olderHosts = [], progr
   if (state !== "unverified") return state;
   const text = "unverified: an earlier version of Quorate may have left holes in a copy";
   if (progress !== undefined) return text;
-  const when = olderHosts.length === 0 ? "" : ` after the upgrade of node ${olderHosts.join(" and node ")}`;
-  return `${text}; the copies are compared automatically${when}`;
+  return `${text}; the copies are compared automatically`;
 }
 
 /** The copy that the guest reads comes first, because keeping it changes nothing that the guest has seen. */

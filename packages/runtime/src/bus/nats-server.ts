@@ -15,7 +15,7 @@ import { KEY_FILES } from "../pki/key-files.ts";
 import { type MessageIdentity, messageIdentity } from "../pki/bus-identity.ts";
 import { pidFilePath, readPidFile } from "../process/pid-file.ts";
 import { membershipLogin, readBusCredentials } from "./credentials.ts";
-import { runningServerConfPath, serverConfPath } from "./server-files.ts";
+import { serverConfPath } from "./server-files.ts";
 
 interface UserPassword {
   user: string;
@@ -185,8 +185,8 @@ export async function applyNatsServerConf(
 ): Promise<boolean> {
   const routePassword = readRoutePassword(where.keysDir);
   const service = readBusCredentials(where.runDir);
-  const [path, runningPath] = [serverConfPath(where.runDir), runningServerConfPath(where.runDir)];
-  const current = readTextOrEmpty(runningPath);
+  const path = serverConfPath(where.runDir);
+  const current = readTextOrEmpty(path);
   let text = renderNatsServerConf(
     config,
     where.nodeId,
@@ -199,12 +199,10 @@ export async function applyNatsServerConf(
     Number(new URL(service.url).port),
     ringTo ?? ((node) => ringDialled(config, node, current)),
   );
-  // An older server keeps its listen address, but its successor gets the right one.
-  if (path !== runningPath) await writeFileDurably(path, text, { mode: 0o644 });
   const listens = ROUTES_LISTEN.exec(current)?.[0];
   if (ringTo !== undefined && listens !== undefined) text = text.replace(ROUTES_LISTEN, () => listens);
   if (current === text) return false;
-  await writeFileDurably(runningPath, text, { mode: path === runningPath ? 0o644 : 0o600 });
+  await writeFileDurably(path, text, { mode: 0o644 });
   reloadNatsServer(where.runDir);
   return true;
 }

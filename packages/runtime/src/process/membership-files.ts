@@ -3,7 +3,6 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { membershipLogin, readBusCredentials } from "../bus/credentials.ts";
-import { isOlderServerRunning } from "../bus/server-files.ts";
 import { certificateExpiry } from "../pki/bus-identity.ts";
 import { usableHostKeys } from "../pki/host-key.ts";
 import { readRunFile, writeRunFileSync } from "../storage/run-file.ts";
@@ -23,10 +22,8 @@ export function writeMembershipFiles(runDir: string): void {
   const directory = userDirectory(runDir, "membership");
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const service = readBusCredentials(runDir);
-  // The nats-server of an older version does not know membership's login. An older supervisor, which names no users, is
-  // about to start one.
-  const hasOwnLogin = users !== undefined && !isOlderServerRunning(runDir);
-  const login = hasOwnLogin ? { ...service, ...membershipLogin(service.password) } : service;
+  // Where all processes run as root, a login of its own would protect nothing.
+  const login = users === undefined ? service : { ...service, ...membershipLogin(service.password) };
   writeRunFileSync(join(directory, "bus.json"), login, 0o644);
   const keys = { own: usableHostKeys(keysDir, nodeId), until: certificateExpiry(runDir) };
   writeRunFileSync(join(directory, KEYS_FILE), keys, 0o644);

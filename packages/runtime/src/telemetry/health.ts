@@ -126,8 +126,6 @@ function problemOf(
   return {
     code: "PORT_TAKEN",
     message: `Another program listens on ${HOST} port ${port}. ${outcome}`,
-    hint:
-      `Find it with: ss -ltnp 'sport = :${port}'. Stop it, or give Quorate other ports with --health-base. ` +
-      "The journal of an earlier version releases the port when the upgrade replaces it.",
+    hint: `Find it with: ss -ltnp 'sport = :${port}'. Stop it, or give Quorate other ports with --health-base.`,
   };
 }

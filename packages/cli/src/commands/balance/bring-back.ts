@@ -4,7 +4,7 @@ import type { CommandResult } from "../../output.ts";
 import { undrain } from "../node/drain.ts";
 import { linesText } from "../replication/dialogue.ts";
 import { nodeNamed, withVms } from "../vm/vms.ts";
-import { fetchPlan, makeMoves, moveLines, refuseOlderHosts, stayLines } from "./planned-moves.ts";
+import { fetchPlan, makeMoves, moveLines, stayLines } from "./planned-moves.ts";
 
 /** Ends a node's drain, and live-migrates back the VMs that left it in a drain. It may be repeated. */
 export async function undrainAndBringBack(
@@ -13,7 +13,6 @@ export async function undrainAndBringBack(
   progress: (text: string) => void,
 ): Promise<CommandResult> {
   const node = await withVms(paths, async (bus, { nodeId }) => {
-    await refuseOlderHosts(bus, nodeId);
     return nodeNamed(bus, nodeId, nodeArg);
   });
   const undrained = await undrain(paths, nodeArg);

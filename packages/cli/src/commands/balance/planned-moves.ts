@@ -1,6 +1,5 @@
 /** What `quorate rebalance` and `quorate node undrain --bring-back` share: the master's plan, and carrying it out. */
 import {
-  hostsWithout,
   type MovePlan,
   type NodeId,
   type OptionalCause,
@@ -8,7 +7,7 @@ import {
   QuorateError,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { failureJson, fetchVmKnowledge, NO_VMS, type NodeDirs } from "@quorate/queries";
+import { failureJson, type NodeDirs } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import { type CommandResult, failureText } from "../../output.ts";
 import { masterOf, moveVm } from "../vm/move.ts";
@@ -20,17 +19,6 @@ const READY_LIMIT_MS = 5000;
 const POLL_MS = 250;
 
 type Goal = { cause: "rebalance"; limit: number } | { cause: "undrain"; node: NodeId };
-
-/** Throws QuorateError if a host runs a version that neither plans such moves nor records why a VM has moved. */
-export async function refuseOlderHosts(bus: Bus, nodeId: NodeId): Promise<void> {
-  const { own } = await fetchVmKnowledge(bus, nodeId, NO_VMS);
-  const reports = Object.fromEntries(own.reports.map((report) => [report.node, report]));
-  const heard = own.reports.map(({ node }) => node).filter((node) => own.silent?.includes(node) !== true);
-  const older = hostsWithout("vm-rules", heard, reports);
-  if (older.length === 0) return;
-  const message = `Node ${older.join(", node ")} runs an older version of Quorate. Nothing was changed.`;
-  throw new QuorateError("UNSAFE", message, "Upgrade it: quorate upgrade");
-}
 
 /** Throws QuorateError MACHINE_BUSY if the master cannot plan at present. */
 export async function fetchPlan(bus: Bus, nodeId: NodeId, goal: Goal): Promise<MovePlan> {

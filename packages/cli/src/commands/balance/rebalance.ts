@@ -4,7 +4,7 @@ import type { CommandResult, Output } from "../../output.ts";
 import { confirm } from "../../prompt.ts";
 import { linesText } from "../replication/dialogue.ts";
 import { withVms } from "../vm/vms.ts";
-import { fetchPlan, makeMoves, moveLines, refuseOlderHosts, stayLines } from "./planned-moves.ts";
+import { fetchPlan, makeMoves, moveLines, stayLines } from "./planned-moves.ts";
 
 export interface RebalanceOptions extends NodeDirs {
   readonly limit: number;
@@ -26,7 +26,6 @@ const ENDS: Record<MovePlan["end"], string> = {
 export async function rebalance(options: RebalanceOptions, output: Output): Promise<CommandResult> {
   const planNow = () =>
     withVms(options, async (bus, { nodeId }) => {
-      await refuseOlderHosts(bus, nodeId);
       return fetchPlan(bus, nodeId, { cause: "rebalance", limit: options.limit });
     });
   const plan = await planNow();

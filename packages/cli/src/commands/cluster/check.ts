@@ -84,7 +84,6 @@ async function testHosts(found: Members): Promise<Finding[]> {
   return [...closed, ...tests.flatMap(({ findings }) => findings)];
 }
 
-/** A host of an older version has no answer. */
 async function askForLapses(found: Members) {
   const answers = running(found).map(async ({ host }) => {
     const reply = await found.shells.get(host)?.run("quorate node lapses --json");

@@ -183,7 +183,7 @@ export async function rotateKeys(options: RotateOptions, output: Output): Promis
       isUnderWay
         ? "\nAn interrupted change of the keys is finished.\n\n"
         : common
-          ? `\nNodes ${asked.join(", ")} go back to the one common key, for versions of Quorate that support nothing else.\n\n`
+          ? `\nNodes ${asked.join(", ")} go back to the one common key.\n\n`
           : `\nNodes ${asked.join(", ")} get new keys, each its own. The old ones stay valid until all nodes have the new ones.\n\n`,
     );
     const planned = { cluster, nodes: asked, without: [...left, ...silent.map(({ id }) => id)] };

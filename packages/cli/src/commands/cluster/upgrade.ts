@@ -1,11 +1,9 @@
 /** `quorate upgrade`: installs another version on all hosts of a running cluster, one host at a time. */
 import { findNode } from "@quorate/queries";
-import { type NodeId, printable, QuorateError } from "@quorate/contracts";
+import { printable, QuorateError } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import {
-  ALLOW_ENCRYPTION_SCRIPT,
   UPLOAD_PACKAGE_SCRIPT,
-  chooseActor,
   featuresBefore,
   type HostFacts,
   type Hosts,
@@ -14,8 +12,6 @@ import {
   lackingFeatures,
   type Member,
   planUpgrade,
-  rotateKeysScript,
-  toDirectoryScript,
   AWAIT_ROLLING_RESTART_SCRIPT,
   type Upgrade,
   type UpgradeStep,
@@ -27,7 +23,6 @@ import {
   executePlan,
   type Batch,
   type StepLabels,
-  scriptError,
   HostSet,
   choosePackages,
   sendPackage,
@@ -40,13 +35,7 @@ import {
 import type { Output, CommandResult } from "../../output.ts";
 import { withSession, type SessionOptions } from "../../ssh-session.ts";
 import { formatTable } from "../../table.ts";
-import {
-  allowLeaseGrace,
-  type ClearReplication,
-  endEncryption,
-  endLeaseGrace,
-  LEASE_GRACE,
-} from "./downgrade.ts";
+import { type ClearReplication, endEncryption } from "./end-encryption.ts";
 
 export interface UpgradeOptions extends SessionOptions {
   /** Whether to go back to the previous version. */
@@ -107,8 +96,7 @@ export async function upgrade(
         ? featuresBefore(outdated.map(({ facts }) => facts))
         : [...packages.values()].flatMap((file) => file.features);
     const allFacts = members.map(({ facts }) => facts);
-    const lacking =
-      outdated.length === 0 ? [] : lackingFeatures(allFacts, target.version, [...features, LEASE_GRACE]);
+    const lacking = outdated.length === 0 ? [] : lackingFeatures(allFacts, target.version, features);
     if (lacking.length > 0) throw refusalError(lacking);
     print(upgradePlanText(found.members, target, steps.flat()));
     const { clusterName: cluster } = found.cluster.config;
@@ -116,17 +104,10 @@ export async function upgrade(
     if (options.dryRun === true) return { json: planned, text: "Nothing was done (--dry-run).\n" };
     await confirm(outdated.length > 0);
     const set = new HostSet([...found.shells.values()], found.inspectOptions);
-    const knowsKeys =
-      named === null
-        ? members.every(({ facts }) => facts?.couldGoBackWithKeys === true)
-        : [...packages.values()].every(({ knowsHostKeys }) => knowsHostKeys);
-    if (!knowsKeys && outdated.length > 0)
-      await giveUpOwnKeys({ members, without }, found.hosts, set, progress);
     const endsEncryption = outdated.length > 0 && !features.includes("safe-defaults");
     await using inClear = endsEncryption ? await endEncryption(members, set, progress) : null;
-    const endsGrace = outdated.length > 0 && !features.includes(LEASE_GRACE);
-    if (endsGrace) await endLeaseGrace(members, set, progress);
-    const before = healthBaseline(members);
+    // The hosts report that their disks are no longer encrypted, which this command has asked for.
+    const before = healthBaseline(members, endsEncryption ? ["DISK_ENCRYPTION_FAILED"] : []);
     const context: UpgradeContext = {
       target,
       members,
@@ -152,29 +133,11 @@ export async function upgrade(
     }).catch((error: unknown) => {
       throw withUpgradedHosts(error, context);
     });
-    if (endsGrace) await allowLeaseGrace(members, set);
     const took = seconds();
     const wayBack = named === null ? "" : " To go back: quorate upgrade --back";
     const text = `\nAll hosts have ${target.version} after ${took} s.${wayBack}\n`;
     return { json: { ...planned, seconds: took }, text };
   });
-}
-
-/**
- * Switches back to the common key, because a version without per-host keys could not talk to the other nodes. Throws
- * QuorateError TOOL_FAILED.
- */
-async function giveUpOwnKeys(
-  { members, without }: { members: readonly Member[]; without: readonly NodeId[] },
-  hosts: Hosts,
-  set: HostSet,
-  progress: (text: string) => void,
-): Promise<void> {
-  const actor = chooseActor(hosts, null);
-  if (actor === null || members.every(({ node }) => node.keys === undefined)) return;
-  progress("That version supports only one common key for all hosts: going back to it…");
-  const result = await set.shell(actor.host).run(rotateKeysScript({ common: true, without }));
-  if (result.code !== 0) throw scriptError(actor.host, "go back to the common key", result);
 }
 
 /**
@@ -262,16 +225,10 @@ async function act(
       return await shell.run(SAVE_PACKAGE_SCRIPT);
     case "bring":
       return await sendPackage(shell, UPLOAD_PACKAGE_SCRIPT, facts, context.packages);
-    case "install": {
-      const script =
-        step.from === "folder"
-          ? toDirectoryScript(step.version)
-          : installStoredScript(step.from, step.version);
-      if (context.inClear !== null) return await context.inClear.install(step.host, script);
-      // A downgrade that was killed during its installation has left the request here.
-      await shell.run(ALLOW_ENCRYPTION_SCRIPT);
-      return await shell.run(script);
-    }
+    case "install":
+      return await shell.run(
+        installStoredScript(step.from, step.version, { isInClear: context.inClear !== null }),
+      );
     case "prove":
       return await waitUntilHealthy(context, shell);
   }
@@ -314,7 +271,7 @@ function withUpgradedHosts(error: unknown, { target, members, hosts }: UpgradeCo
 
 function upgradePlanText(
   members: readonly Member[],
-  { version, from }: Upgrade,
+  { version }: Upgrade,
   steps: readonly UpgradeStep[],
 ): string {
   const order = steps.flatMap((step) => (step.kind === "install" ? [step.host] : []));
@@ -329,9 +286,7 @@ function upgradePlanText(
     order.length === 0
       ? `All hosts have version ${version} already.`
       : `These hosts get version ${version}, one after the other: ${order.join(", ")}.\n` +
-        (from === "folder"
-          ? "Each host is stopped for that: it hands over the master role, and its VMs are moved away. "
-          : "Cluster address, service and VMs stay where they are. ") +
+        "Cluster address, service and VMs stay where they are. " +
         "The next host follows only when the one before is healthy.";
   return `\n${head}\n${list}\n\n`;
 }

@@ -29,7 +29,6 @@ import { type Bus, issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { retryTransient } from "../../retry.ts";
 import { requireVmRules } from "../rules/feature.ts";
-import { requireFeatures } from "./require-features.ts";
 import { refuseRevokedKeys } from "./revocations.ts";
 
 const STATUS_LIMIT_MS = 1000;
@@ -136,7 +135,6 @@ export async function propose(
       if (!keepsRules) await requireVmRules(bus, nodeId, { before, after });
       if (replacesFile)
         await refuseRevokedKeys(after, before, (key) => wasKeyListed(bus, nodeId, before, key));
-      await requireFeatures(bus, before, after);
       if (dryRun) {
         const changed = text !== nextText(running, base.version + 1, ({ document }) => document, true);
         return { json: { ref: base, changed }, text: "Nothing was done (--dry-run).\n" };

@@ -17,7 +17,6 @@ import { retryTransient } from "../../retry.ts";
 import { configurationInForce, withBus } from "../config/change.ts";
 import { linesText } from "../replication/dialogue.ts";
 import { someNames } from "../rules/rule-rows.ts";
-import { refuseOlderMembers } from "./older-hosts.ts";
 import { planLines } from "./reboot-plan-text.ts";
 import { cancel, follow } from "./reboot-progress.ts";
 
@@ -39,7 +38,6 @@ export function reboot(
     if (options.json !== true) output.write(linesText([line]));
   };
   return withBus(options, async (bus) => {
-    await refuseOlderMembers(bus);
     if (options.cancel === true) return retryTransient(() => cancel(bus));
     if (options.follow === true) return follow(bus, (await readCluster(bus)).runs.reboot, print);
     const request = await requestOf(bus, names, options);

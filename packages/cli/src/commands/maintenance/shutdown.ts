@@ -18,7 +18,6 @@ import { confirm } from "../../prompt.ts";
 import { retryTransient } from "../../retry.ts";
 import { withBus } from "../config/change.ts";
 import { linesText } from "../replication/dialogue.ts";
-import { refuseOlderMembers } from "./older-hosts.ts";
 
 export interface ShutdownOptions extends NodeDirs {
   readonly within: string;
@@ -108,7 +107,6 @@ async function order(bus: Bus, leftMs: () => number) {
   const id = randomUUID().slice(0, 8);
   const isGoingDown = async () => (await askHost(bus, bus.nodeId))?.isGoingDown === true;
   const hosts = await retryTransient(async () => {
-    await refuseOlderMembers(bus);
     const cluster = await readCluster(bus, true);
     // Whole seconds, so that hosts that call at the same moment need not all commit.
     const asked = { id, by: issuer(), boots: cluster.boots, withinMs: Math.ceil(leftMs() / 1000) * 1000 };

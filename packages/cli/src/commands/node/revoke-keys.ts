@@ -20,7 +20,7 @@ const POLL_MS = 300;
 
 const KeysSchema = z.object({
   keys: z.array(z.object({ node: z.int(), answers: z.boolean() })),
-  certificate: z.enum(CERTIFICATE_STATES).default("unsupported"),
+  certificate: z.enum(CERTIFICATE_STATES),
 });
 
 /** Waits until the `members` have replaced the certificate that the node `left` had, if they can. */

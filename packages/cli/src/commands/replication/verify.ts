@@ -57,9 +57,7 @@ export async function verifyCopies(
 export async function cancelVerification(dialogue: Dialogue, name: string): Promise<CommandResult> {
   const { vm, replication } = lineOf(await fetchLines(dialogue, [name]), name);
   const id = replicationOfStorage(replication?.storage ?? "");
-  const hosts = (replication?.copies ?? []).filter(
-    ({ node, state }) => state !== null && replication?.verification?.olderHosts?.includes(node) !== true,
-  );
+  const hosts = (replication?.copies ?? []).filter(({ state }) => state !== null);
   let cancelled = false;
   for (const { node } of hosts) {
     const worker = { replication: id ?? "", node };

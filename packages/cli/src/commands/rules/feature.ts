@@ -1,11 +1,4 @@
-import {
-  type ClusterConfig,
-  hostsWithout,
-  type NodeId,
-  QuorateError,
-  type VmFeature,
-  vmRuleSettings,
-} from "@quorate/contracts";
+import { type ClusterConfig, hostsWithout, type NodeId, QuorateError } from "@quorate/contracts";
 import { fetchVmKnowledge, hostVersions, NO_VMS } from "@quorate/queries";
 import { type Bus, QUORATE_VERSION } from "@quorate/runtime";
 
@@ -15,36 +8,17 @@ interface Change {
 }
 
 /**
- * Refuses a new rule while a host has an older version, which accepts the keys but ignores them, and keeps a soft group
- * strictly. Rules can always be removed. Throws QuorateError UNSAFE.
+ * Refuses to give a VM its own `shutdown_grace` while a host runs 1.1.0, which accepts the key but ignores it. The rule
+ * can always be removed. Throws QuorateError UNSAFE.
  */
-export async function requireVmRules(bus: Bus, nodeId: NodeId, change: Change): Promise<void> {
-  await requireFeature(bus, nodeId, change, "vm-rules", rulesIn);
-  await requireFeature(bus, nodeId, change, "safe-defaults", ({ machines }) =>
-    (machines?.rules ?? []).flatMap(({ vm, shutdownGraceMs }) =>
-      shutdownGraceMs === undefined ? [] : `${vm} ${shutdownGraceMs}`,
-    ),
-  );
-  await requireFeature(bus, nodeId, change, "libvirt-tools", ({ machines }) =>
-    machines?.libvirtTools === "follow" ? ["follow"] : [],
-  );
-}
-
-async function requireFeature(
-  bus: Bus,
-  nodeId: NodeId,
-  { before, after }: Change,
-  feature: VmFeature,
-  settingsIn: (config: ClusterConfig) => string[],
-): Promise<void> {
-  const inUse = new Set(settingsIn(before));
-  if (settingsIn(after).every((setting) => inUse.has(setting))) return;
+export async function requireVmRules(bus: Bus, nodeId: NodeId, { before, after }: Change): Promise<void> {
+  const inUse = shutdownGracesIn(before);
+  if (shutdownGracesIn(after).isSubsetOf(inUse)) return;
   const nodes = after.nodes.map(({ id }) => id).filter((node) => before.nodes.some(({ id }) => id === node));
   const known = before.machines === undefined ? null : await fetchVmKnowledge(bus, nodeId, NO_VMS);
-  // This node's copies count first, because an older master drops the features from the reports of newer hosts.
   const all = [...(known?.master?.reports ?? []), ...(known?.own.reports ?? [])];
   const reports = Object.fromEntries(all.map((report) => [report.node, report]));
-  const lacking = hostsWithout(feature, nodes, reports);
+  const lacking = hostsWithout("safe-defaults", nodes, reports);
   const older = lacking.filter((node) => node in reports);
   if (older.length > 0) {
     throw new QuorateError(
@@ -64,9 +38,7 @@ async function requireFeature(
   );
 }
 
-/** One string for each setting that needs the feature. */
-function rulesIn({ machines }: ClusterConfig): string[] {
-  const { rules, softGroups, keys } = vmRuleSettings(machines);
-  const ofVms = rules.flatMap(({ vm, ...rest }) => Object.entries(rest).map((rule) => [vm, rule]));
-  return [...ofVms, ...softGroups, ...keys].map((setting) => JSON.stringify(setting));
+function shutdownGracesIn({ machines }: ClusterConfig): Set<string> {
+  const rules = (machines?.rules ?? []).filter(({ shutdownGraceMs }) => shutdownGraceMs !== undefined);
+  return new Set(rules.map(({ vm, shutdownGraceMs }) => `${vm} ${shutdownGraceMs}`));
 }

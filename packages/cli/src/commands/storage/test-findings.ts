@@ -14,11 +14,6 @@ type Fact = Omit<Finding, "nodes" | "luns">;
 
 const OVERRIDE =
   "Set no_path_retry 12 in the section overrides of /etc/multipath.conf, since the array's built-in value outranks the section defaults. Then: multipathd reconfigure";
-const OLDER_VERSION: Fact = {
-  setting: "all",
-  isWarning: false,
-  message: "The settings are unknown, because an older version of Quorate does not read them.",
-};
 
 /** Hosts and LUNs that behave alike share one finding. Warnings come first. */
 export function findingsOf(
@@ -59,8 +54,7 @@ export function findingLines(findings: readonly Finding[], wwids: readonly strin
   });
 }
 
-function factsOf(behaviour: LunBehaviour | undefined): Fact[] {
-  if (behaviour === undefined) return [OLDER_VERSION];
+function factsOf(behaviour: LunBehaviour): Fact[] {
   return [queueing(behaviour), ...reservationKey(behaviour), ...ports(behaviour), abortedCommands(behaviour)];
 }
 

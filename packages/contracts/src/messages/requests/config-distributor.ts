@@ -50,7 +50,7 @@ export const DISTRIBUTOR_REQUESTS = {
       problems: z.array(ReasonSchema),
       /** As this host has stored it, whether committed or not. */
       maintenance: MaintenanceSchema.optional(),
-      /** Older versions omit this, and cannot replace the certificate. */
+      /** Missing if this host cannot read its certificate. */
       certificate: CertificateStatusSchema.optional(),
     }),
   })),
@@ -148,7 +148,7 @@ export const DISTRIBUTOR_REQUESTS = {
     request: z.object({ fromMs: z.int(), untilMs: z.int() }),
     answer: answer({ nowMs: z.int(), decisions: z.array(DecisionSchema) }),
   })),
-  /** Stores these logouts of the console, and returns all that this node has. Older versions do not answer. */
+  /** Stores these logouts of the console, and returns all that this node has. */
   logouts: verb(() => ({
     request: z.object({ logouts: LogoutsSchema }),
     answer: answer({ logouts: LogoutsSchema }),
@@ -157,7 +157,7 @@ export const DISTRIBUTOR_REQUESTS = {
     request: z.object({ limit: z.int().min(1).max(1000), hostKey: z.string().optional() }),
     answer: answer({
       entries: z.array(ConfigHistoryEntrySchema),
-      /** The revisions that list `hostKey`. Older versions omit this. */
+      /** The revisions that list `hostKey`. Missing if the request names none. */
       digestsWithKey: z.array(z.string()).optional(),
     }),
   })),

@@ -47,5 +47,5 @@ export const recording = verb(() => ({
   answer: answer({ dump: z.int(), parts: z.int().min(1), data: z.string() }),
 }));
 
-/** The issuer of a request that a person made. Older versions omit it. */
+/** The issuer of a request that a person made. */
 export const OptionalIssuerSchema = IssuerSchema.optional();

@@ -55,7 +55,7 @@ export interface NodeState {
 /** What a node says about itself over the bus, as another host's `quorate status` passes it on. */
 export interface NodeAnswer extends NodeFaults {
   node: number;
-  /** False if it is silent on the bus, or has an older version. */
+  /** False if it is silent on the bus, or its supervisor is restarting. */
   answers: boolean;
 }
 

@@ -25,12 +25,6 @@ export function obstaclesToChange({ config, members }: Cluster, hosts: Hosts): F
         "does not run Quorate",
         "To change the rings, start it first: systemctl start quorate",
       );
-    if (!facts.isPackaged)
-      return fatal(
-        "USAGE",
-        "runs Quorate without its package",
-        "To change the rings, upgrade first: quorate upgrade FILE",
-      );
     // With several rings, the node's nats-server needs its port on all addresses.
     const port = config.routePort;
     if (facts.listeners.filter((each) => each.protocol === "tcp" && each.port === port).length > 1)
