@@ -31,7 +31,7 @@ const RENEWAL_HEARTBEATS = 2;
  */
 export const RESTART_MS = 650;
 
-/** The safety condition on the token T, as the error message and the manual state it. */
+/** The safety condition on the token T, as the error message states it. */
 export const TIMING_INEQUALITY =
   "T * (1 - 0.01) >= 2 * T/10 (two lost heartbeats) + 2 * T/10 (the next voter state and its answer)" +
   " + M (the gate's renewal) + M (its permit) + 20 ms (two kernel ticks), where M = max(20 ms, T/20)";

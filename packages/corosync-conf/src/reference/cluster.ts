@@ -1,7 +1,7 @@
 import { PRIO_MAXIMUM } from "@quorate/contracts";
 import type { ReferenceKey } from "./types.ts";
 import { BOOLEAN, numbered, PORT } from "./types.ts";
-import { TIMING_INEQUALITY, TOKEN_MINIMUM_MS, TOKEN_RESTART_MS } from "../timing.ts";
+import { TOKEN_RESTART_MS } from "../timing.ts";
 
 const VOTES = { kind: "integer", minimum: 0, maximum: 1_000_000 } as const;
 
@@ -13,11 +13,9 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: { kind: "clusterName" },
     use: "honoured",
     default: "quorate",
-    description: "Name of the cluster. Part of every heartbeat and of the subjects on the bus.",
-    formula:
-      "Heartbeats of another name are counted and dropped. Without `mcastaddr` it gives the multicast address.",
-    tradeOff:
-      "Two clusters on one network need two names. Renaming a running cluster splits it until all nodes have the new name.",
+    description:
+      "The name of the cluster. Heartbeats that carry another name are dropped, so two clusters on one network need different names.",
+    tradeOff: "To rename a cluster, stop Quorate on all hosts first.",
   },
   {
     section: "totem",
@@ -25,9 +23,8 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: { kind: "integer", minimum: 0, maximum: Number.MAX_SAFE_INTEGER },
     use: "honoured",
     default: "0",
-    description: "Version of this file. The master raises it by one with every committed change.",
-    formula:
-      "Newer = (term, version), term first. A file edited by hand needs a version above the running one.",
+    description:
+      "The version of this file. The master raises it with every change. Leave it as it is when you edit the file, because it tells `quorate config apply` how old your copy is.",
   },
   {
     section: "totem",
@@ -36,22 +33,19 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "1000",
     description:
-      "T, the one timing knob: every other duration is derived from it. corosync's own default is 3000.",
-    formula: `Heartbeat T/10, lease and dead-peer limit T, address on the next master after a host's death 1.0 to 1.3 T. Safe when ${TIMING_INEQUALITY}: from ${TOKEN_MINIMUM_MS} ms on.`,
-    tradeOff: `Smaller: faster failover, but a short stall of the network or of a host costs the role; below ${TOKEN_RESTART_MS} ms even the crash of one of Quorate's processes may. Larger: the address is away for longer.`,
+      "How long a host may be silent before it counts as failed. The other timeouts of the protocol are derived from it. corosync's default is 3000.",
+    tradeOff: `A shorter token moves the cluster address sooner, but a brief stall of a host or the network then causes a failover. Below ${TOKEN_RESTART_MS} ms, so may the crash of one Quorate process.`,
   },
   {
     section: "totem",
     key: "transport",
     type: { kind: "word", words: ["udp", "udpu", "knet"] },
     use: "honoured",
-    defaultDescription: "`udp` if an interface has `mcastaddr`, else `udpu`",
+    defaultDescription: "`udp` if an interface has `mcastaddr`, otherwise `udpu`",
     description:
-      "How heartbeats travel: `udp` is multicast, `udpu` and `knet` are unicast to each known node.",
-    formula:
-      "When set it decides, whether there is a `mcastaddr` or not. Without it a `mcastaddr` means multicast, as for corosync 1 and 2; corosync 3 takes knet then.",
+      "How heartbeats travel: `udp` is multicast, and `udpu` and `knet` are unicast. If this key is set, it decides even where there is a `mcastaddr`.",
     tradeOff:
-      "Multicast sends one datagram instead of one per peer, and needs switches that pass it on (IGMP snooping with a querier). Unicast works everywhere.",
+      "Multicast sends fewer packets, but needs switches that forward it (IGMP snooping with a querier). Unicast works everywhere.",
   },
   {
     section: "totem.interface",
@@ -60,9 +54,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: { kind: "integer", minimum: 0, maximum: 7 },
     use: "honoured",
     default: "0",
-    description: "The ring (link) that this section is about; number N belongs to `ringN_addr` of the nodes.",
-    tradeOff:
-      "A peer counts as joined while any ring works: a second ring on other switches survives the first.",
+    description: "The ring that this section describes. Ring N uses the nodes' `ringN_addr`.",
   },
   {
     section: "totem.interface",
@@ -70,19 +62,18 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: { kind: "network" },
     use: "honoured",
     defaultDescription: "the node's own `ringN_addr`",
-    description: "Which interface to use: one of its addresses, or the address of its network.",
-    formula:
-      "Matched as a network with the interface's own mask; without a match the node's own `ringN_addr` is bound.",
+    description:
+      "Selects the interface for this ring, by one of its addresses or by its network. If no interface matches, the node uses its own `ringN_addr`.",
   },
   {
     section: "totem.interface",
     key: "mcastaddr",
     type: { kind: "multicast" },
     use: "honoured",
-    defaultDescription: "for `transport: udp` derived from the cluster's name and the ring, as corosync does",
+    defaultDescription: "derived from the cluster's name and the ring, as in corosync",
     description:
-      "Multicast address of the heartbeats. Used with `transport: udp`, or without any `transport`.",
-    tradeOff: "Use 239.0.0.0/8 or ff15::/16: 224.0.0.0/24 belongs to routers.",
+      "The multicast address of the heartbeats. It is used with `transport: udp`, or if `transport` is not set.",
+    tradeOff: "Choose one in 239.0.0.0/8 or ff15::/16, because 224.0.0.0/24 is reserved for routers.",
   },
   {
     section: "totem.interface",
@@ -90,9 +81,10 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: PORT,
     use: "honoured",
     default: "5405",
-    description: "UDP port of the heartbeats on this ring, for multicast and unicast.",
-    formula:
-      "The same port on every ring, where corosync 3 takes 5405 + N for link N: firewalls must let it through. corosync also uses the one below it: leave a gap of two when both run on a host.",
+    description:
+      "The UDP port of the heartbeats on this ring, for multicast and unicast. The default is the same on every ring, whereas corosync 3 uses 5405 + N on link N.",
+    tradeOff:
+      "If corosync runs on the same host, keep the two programs' ports at least two apart, because corosync also uses the port below its own.",
   },
   {
     section: "totem.interface",
@@ -100,8 +92,8 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: { kind: "integer", minimum: 0, maximum: 255 },
     use: "honoured",
     default: "1",
-    description: "Time to live of multicast heartbeats.",
-    tradeOff: "More than 1 lets them pass routers, and out of the site too.",
+    description: "The time to live of multicast heartbeats.",
+    tradeOff: "Above 1 they pass routers, and may leave your site.",
   },
   {
     section: "totem.interface.member",
@@ -110,19 +102,16 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: "none",
     description:
-      "A node, in the style of corosync 1. Read when there is no nodelist; with one it is ignored.",
-    formula:
-      "Its node id is its IPv4 address as a number, as corosync 2 and 3 derive it. The first change of a `prio` writes a nodelist.",
-    tradeOff: "A nodelist says more: id, prio, votes, a second ring.",
+      "The node's address. It is ignored if the file has a `nodelist`. The node id is the IPv4 address read as a number, as in corosync 2 and 3. Quorate writes a `nodelist` when a priority first changes.",
   },
   {
     section: "nodelist.node",
     key: "nodeid",
     type: { kind: "integer", minimum: 1, maximum: 0xffff_ffff },
     use: "honoured",
-    defaultDescription: "none: every node needs one",
+    defaultDescription: "required",
     description:
-      "The node's number, unique and for ever. corosync would derive a missing one from the IPv4 address; Quorate refuses, because it changes with the address.",
+      "The node's unique and permanent number. Unlike corosync, Quorate does not derive a missing id from the address, because the id would then change with the address.",
   },
   {
     section: "nodelist.node",
@@ -131,18 +120,19 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     numbered: numbered("ring#_addr", 8),
     type: { kind: "host" },
     use: "honoured",
-    defaultDescription: "none: `ring0_addr` is needed",
+    defaultDescription: "`ring0_addr` is required",
     description:
-      "The node's address on each ring; ring 0 is needed, and all nodes use the same numbers. A node may lack the last rings. With `ring0_addr` and `ring2_addr` alone the second ring is called ring 1. A name is looked up in /etc/hosts, never in DNS: failing over must not wait for a name server.",
-    tradeOff: "Addresses say the same on every host; names are only as equal as the hosts files.",
+      "The node's address on each ring. All nodes must use the same ring numbers, but a node may lack the last rings. Quorate numbers the rings without gaps: with only `ring0_addr` and `ring2_addr`, it calls the second one ring 1.",
+    tradeOff:
+      "A name is looked up in `/etc/hosts` and never in DNS, so that a failover does not wait for a name server. Keep that file the same on all hosts.",
   },
   {
     section: "nodelist.node",
     key: "name",
     type: { kind: "name" },
     use: "honoured",
-    defaultDescription: "none; the address is shown",
-    description: "Name of the node, for people.",
+    defaultDescription: "none",
+    description: "The name that messages show for this node. Commands accept it in place of the id.",
   },
   {
     section: "nodelist.node",
@@ -151,10 +141,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "1",
     description:
-      "Priority for the master role: the node with the highest becomes master, among equals the one with the lowest id. With 0 it votes but never becomes master.",
-    formula:
-      "A lower priority only makes a node wait one heartbeat longer per rank; it never excludes it. A new master swaps its `prio` with the highest, so that the role stays where it is.",
-    tradeOff: "In a plain corosync.conf all are equal: the lowest id becomes master first.",
+      "The node with the highest priority becomes master, and among equals the one with the lowest id. Each lower rank waits one heartbeat longer before it stands for election. A node with priority 0 keeps its vote, but never becomes master. A new master swaps its priority with the highest one, so that the role does not move back.",
   },
   {
     section: "nodelist.node",
@@ -162,18 +149,19 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: BOOLEAN,
     use: "honoured",
     default: "on",
-    description: "Whether the node keeps a copy of all nodes' lists of VMs.",
+    description:
+      "Whether this node keeps a copy of every node's list of VMs. This is unrelated to replicated disks.",
     tradeOff:
-      "Off saves a little disk and traffic. A master without one has to read it from a node that has one; while none is reachable, the VMs of dead hosts stay down.",
+      "`off` saves a little disk space and traffic. A master without the copy has to read it from another node, and the VMs of dead hosts stay down while no node with a copy is reachable.",
   },
   {
     section: "nodelist.node",
     key: "maintenance_until",
     type: { kind: "instant" },
     use: "honoured",
-    defaultDescription: "no maintenance",
+    defaultDescription: "not drained",
     description:
-      "Until then the node's VMs are moved away, and it gets no others. Ends automatically. Written by `quorate node drain` and `quorate node undrain`.",
+      "The node is drained until this time: its VMs are moved away, and it gets no new ones. Set it with `quorate node drain` and `quorate node undrain`.",
   },
   {
     section: "nodelist.node",
@@ -185,18 +173,17 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
       rule: "as `quorate keys` shows it",
     },
     use: "honoured",
-    defaultDescription: "the key that all hosts have",
+    defaultDescription: "`common`",
     description:
-      "Public part of the host's own key, by which the others recognise this node. Written by `quorate`; a file that is applied changes none. While the key is changed the one before stands behind it; `common` is that of all hosts.",
+      "The public key by which the other nodes recognise this one. Quorate writes it, and `quorate config apply` does not change it. During a rotation, the previous key follows the new one. The value `common` means the key that all hosts share.",
   },
   {
     section: "nodelist.node",
     key: "quorum_votes",
     type: VOTES,
     use: "honoured",
-    defaultDescription: "`quorum.votes`, else 1",
-    description: "Votes of the node.",
-    formula: "Quorum = floor(V / 2) + 1, where V = max(expected_votes, sum of all quorum_votes).",
+    defaultDescription: "`quorum.votes`",
+    description: "The node's votes.",
     tradeOff: "If one node has half of all votes, its failure stops the cluster.",
   },
   {
@@ -206,10 +193,9 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: "the sum of the nodes' votes",
     description:
-      "Votes to reckon with. Raised to the sum of the nodes' votes when it is below (with a note): a quorum of fewer could exist twice.",
-    formula: "V = max(expected_votes, sum of all quorum_votes); quorum = floor(V / 2) + 1.",
+      "The total number of votes, of which the quorum is more than half. A value below the sum of the nodes' votes is raised to that sum, because two quorums could otherwise exist at once.",
     tradeOff:
-      "More than the sum makes the cluster stricter; so strict that all nodes together have no quorum is refused.",
+      "A higher value requires more nodes to be up. It is refused if even all nodes together would have no quorum.",
   },
   {
     section: "quorum",
@@ -217,7 +203,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: VOTES,
     use: "honoured",
     default: "1",
-    description: "Votes of each node without a `quorum_votes` of its own (corosync's older spelling).",
+    description: "The votes of each node that has no `quorum_votes`.",
   },
   {
     section: "quorum",
@@ -227,11 +213,9 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "off",
     description:
-      "Of two hosts without a third vote, each with a power device (`fencing.device`), either goes on without the other. The master goes on without the other. For anything more (another master, another configuration, the silent host's VMs) the other host must be proved to be off.",
-    formula:
-      "A host that has been silent for 3 x `token` is switched off by the master; a master that has been silent for 3 x `token` + `fencing.head_start`, by the other host. What its device says to be off already is not waited for.",
+      "Lets either of two hosts go on alone, without a witness. Each host needs a power device (`fencing.device`), or the nodes refuse to start. The master keeps running if the other host falls silent. A new master, a change of the configuration and the start of the silent host's VMs all wait until that host is proved to be off.",
     tradeOff:
-      "A host that has just booted waits until it has met the other host. Without a power device for each of the two a node refuses to start: a third vote (`quorate witness`) does it without any.",
+      "The master switches a silent host off after three tokens. The other host switches a silent master off after three tokens plus `fencing.head_start`. Neither waits if the device reports the host off already. A host that has just booted does nothing alone until it has met the other one.",
   },
   {
     section: "quorum",
@@ -240,9 +224,9 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     mayBeEmpty: true,
     use: "honoured",
     default: "off",
-    description: "If the cluster splits into two equal halves, the one with a certain node goes on.",
-    formula: "Where V is even, that node has one vote more.",
-    tradeOff: "With two nodes, the failure of that one stops the other.",
+    description:
+      "Gives one node an extra vote if the total is even. If the cluster splits into equal halves, the half with that node goes on.",
+    tradeOff: "With two nodes, the failure of that node stops the other one.",
   },
   {
     section: "quorum",
@@ -256,6 +240,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     mayBeEmpty: true,
     use: "honoured",
     default: "lowest",
-    description: "Which node that is, whether it is there or not. Of several ids the first counts.",
+    description:
+      "The node that gets the extra vote, even while it is down. If you list several ids, only the first counts.",
   },
 ];

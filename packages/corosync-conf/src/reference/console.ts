@@ -8,8 +8,8 @@ function tokenKeys(section: string, roles: readonly string[], aboutRoles: string
       key: "name",
       type: { kind: "name" },
       use: "honoured",
-      defaultDescription: "none: needed in each section",
-      description: "Whose token it is; the journal names that user with each command.",
+      defaultDescription: "required",
+      description: "The token's name, which the audit trail records with each of its commands.",
     },
     {
       section,
@@ -24,9 +24,9 @@ function tokenKeys(section: string, roles: readonly string[], aboutRoles: string
       key: "fingerprint",
       type: { kind: "pattern", name: "a SHA-256", pattern: /^[0-9a-f]{64}$/, rule: "64 hexadecimal digits" },
       use: "honoured",
-      defaultDescription: "none: needed in each section",
+      defaultDescription: "required",
       description:
-        "The token's SHA-256. Written by `quorate token create`; the token itself is stored nowhere.",
+        "The token's SHA-256, which `quorate token create` writes. The token itself is not stored.",
     },
   ];
 }
@@ -38,9 +38,9 @@ export const CONSOLE_KEYS: readonly ReferenceKey[] = [
     key: "port",
     type: { kind: "integer", minimum: 0, maximum: 65_535 },
     use: "honoured",
-    defaultDescription: "with a `managed_service` 0; without one `port0` of `ihttpd`, or 7443",
+    defaultDescription: "0 with a `managed_service`; otherwise `ihttpd.port0`, or 7443",
     description:
-      "TCP port on which the master serves the console on each cluster address, with HTTPS and a login. 0: only on the hosts' loopback addresses.",
+      "The TCP port on which the master serves the console on each cluster address, with HTTPS and a login. With 0, the console is served only on each host's loopback address.",
   },
   ...tokenKeys(
     "console.token",
@@ -50,7 +50,7 @@ export const CONSOLE_KEYS: readonly ReferenceKey[] = [
   ...tokenKeys(
     "console.limited_token",
     CONSOLE_ROLES,
-    "As in `token`. A `vm-operator` may start, stop, restart and move VMs, and use their screens.",
+    "`viewer` and `operator` are as in `console.token`. A `vm-operator` may start, stop, restart and move VMs, and use their screens.",
   ),
   {
     section: "console.limited_token",

@@ -3,11 +3,11 @@ import { BOOLEAN, TEXT } from "./types.ts";
 import type { ValueType } from "../values/value-types.ts";
 
 const DERIVED = "Every duration is derived from `token`.";
-const NO_RING = "There is no rotating token here: each node sends its own heartbeats.";
+const NO_RING = "No token is passed around, because each node sends its own heartbeats.";
 const ENCRYPTED = "Heartbeats are always encrypted and authenticated (AES-256-GCM) with the cluster key.";
 const ALL_RINGS = "Heartbeats go out on every ring at the same time.";
 const NO_KNET = "Rings are plain UDP; a heartbeat fits into one small datagram.";
-const RESOLVED = "Addresses are written as such, or looked up in /etc/hosts.";
+const RESOLVED = "The address family follows from each address, or from /etc/hosts.";
 
 /** Ignored keys accept any text, because a value without effect cannot be wrong. */
 function ignored(section: string, keys: readonly string[], description: string): ReferenceKey[] {
@@ -16,18 +16,14 @@ function ignored(section: string, keys: readonly string[], description: string):
 
 /** The corosync keys that Quorate preserves but does not act on. Each row's description says why. */
 export const IGNORED_KEYS: readonly ReferenceKey[] = [
-  ...ignored("", ["compatibility"], "Told corosync 1 to speak to older releases."),
-  ...ignored(
-    "totem",
-    ["version"],
-    "Version of the file's format; corosync needs `version: 2` to read the file.",
-  ),
+  ...ignored("", ["compatibility"], "It made corosync 1 compatible with its own older releases."),
+  ...ignored("totem", ["version"], "Only corosync needs `version: 2` to read the file."),
   ...ignored(
     "totem",
     ["token_retransmit", "hold", "join", "send_join", "consensus", "merge", "downcheck", "max_network_delay"],
     DERIVED,
   ),
-  ...ignored("totem", ["token_coefficient"], "T is `token` itself, for any number of nodes."),
+  ...ignored("totem", ["token_coefficient"], "The token does not grow with the number of nodes."),
   ...ignored("totem", ["token_warning"], DERIVED),
   ...ignored(
     "totem",
@@ -46,11 +42,15 @@ export const IGNORED_KEYS: readonly ReferenceKey[] = [
   ...ignored("totem", ["cancel_token_hold_on_retransmit", "vsftype"], NO_RING),
   ...ignored("totem", ["secauth"], ENCRYPTED),
   ...ignored("totem", ["crypto_type", "crypto_cipher", "crypto_hash", "crypto_model"], ENCRYPTED),
-  ...ignored("totem", ["keyfile"], "The cluster key has its own place; see `quorate init`."),
+  ...ignored(
+    "totem",
+    ["keyfile"],
+    "The cluster key is in the keys directory, where `quorate init` creates it.",
+  ),
   ...ignored(
     "totem",
     ["key"],
-    "The cluster key has its own file. A key in this file can be read by anyone who reads the file: better delete it.",
+    "The cluster key has its own file. Delete this key, because anyone who can read the configuration sees it.",
   ),
   ...ignored("totem", ["rrp_mode", "link_mode"], ALL_RINGS),
   ...ignored(
@@ -67,19 +67,19 @@ export const IGNORED_KEYS: readonly ReferenceKey[] = [
   ...ignored("totem", ["netmtu", "knet_mtu", "knet_pmtud_interval"], NO_KNET),
   ...ignored("totem", ["knet_compression_model"], NO_KNET),
   ...ignored("totem", ["knet_compression_threshold", "knet_compression_level"], NO_KNET),
-  ...ignored("totem", ["cluster_uuid"], "Tells pcs one cluster from another; `cluster_name` does that here."),
+  ...ignored("totem", ["cluster_uuid"], "Clusters are told apart by `cluster_name`."),
   ...ignored("totem", ["ip_version"], RESOLVED),
   ...ignored("totem", ["ip_dscp"], "Heartbeats are not marked."),
-  ...ignored("totem", ["clear_node_high_bit"], "Node ids are written, not derived."),
+  ...ignored("totem", ["clear_node_high_bit"], "Every node in the node list has an explicit id."),
   ...ignored(
     "totem",
     ["nodeid"],
-    "The local node's id is given to `quorate node run`, not to a file that all nodes share.",
+    "All nodes share this file, so each gets its own id as an option of `quorate node run`.",
   ),
   ...ignored(
     "totem",
     ["block_unlisted_ips"],
-    "What doesn't carry the cluster key, or comes from an unlisted node, is always dropped.",
+    "Packets without a valid key, or from an unlisted node, are always dropped.",
   ),
   ...ignored(
     "totem.interface",
@@ -98,14 +98,14 @@ export const IGNORED_KEYS: readonly ReferenceKey[] = [
     ["broadcast"],
     "Heartbeats are never broadcast; without `mcastaddr` they go to each node by unicast.",
   ),
+  ...ignored("quorum", ["provider"], "Votes are always counted, as by corosync_votequorum."),
   ...ignored(
     "quorum",
-    ["provider"],
-    "There is one way to calculate the quorum, that of corosync_votequorum; it is always on.",
+    ["leaving_timeout", "cancel_wait_for_all"],
+    "It tunes a feature of corosync that Quorate lacks.",
   ),
-  ...ignored("quorum", ["leaving_timeout", "cancel_wait_for_all"], "Belongs to what is not honoured."),
-  ...ignored("resources", ["watchdog_timeout"], "Belongs to watchdog_device."),
-  ...ignored("quorum", ["last_man_standing_window"], "Belongs to last_man_standing."),
+  ...ignored("resources", ["watchdog_timeout"], "It tunes `watchdog_device`, which Quorate does not use."),
+  ...ignored("quorum", ["last_man_standing_window"], "It tunes `last_man_standing`, which Quorate lacks."),
 ];
 
 const SWITCH: ValueType = BOOLEAN;
@@ -120,9 +120,9 @@ export const NOT_HONOURED_KEYS: readonly ReferenceKey[] = [
     type: SWITCH,
     use: "notHonoured",
     defaultDescription: "off; always on where `two_node` is honoured",
-    description: "No quorum after a cold start until all nodes were seen at once.",
+    description: "After a cold start, there is no quorum until all nodes have been seen at once.",
     tradeOff:
-      "Harmless to ignore: a quorum here is always a majority of all votes, and a VM starts only when every other node has answered that it does not run it, or is fenced. `machines.boot_grace` says how long hosts are waited for after a cold start.",
+      "Harmless. A quorum is always a majority of all votes, and a VM starts only when every other node has denied running it, or is fenced. `machines.boot_grace` sets the wait for missing hosts after a cold start.",
   },
   {
     section: "quorum",
@@ -130,9 +130,9 @@ export const NOT_HONOURED_KEYS: readonly ReferenceKey[] = [
     type: SWITCH,
     use: "notHonoured",
     defaultDescription: "off",
-    description: "Lowers the expected votes as nodes die one after the other.",
+    description: "Lowers the expected votes as nodes fail one after the other.",
     tradeOff:
-      "Harmless to ignore: stricter. If it were lowered automatically, the newest configuration would soon be only on the last few nodes, and the others could not go on without them. `quorate node remove` takes a node that stays away off the list.",
+      "Harmless, because Quorate is stricter. With fewer votes, only the last few nodes would have the newest configuration, and the others could not go on without them. Use `quorate node remove` for a node that stays away.",
   },
   {
     section: "quorum",
@@ -140,8 +140,8 @@ export const NOT_HONOURED_KEYS: readonly ReferenceKey[] = [
     type: SWITCH,
     use: "notHonoured",
     defaultDescription: "off",
-    description: "Lowers the expected votes when nodes leave in an orderly way.",
-    tradeOff: "Harmless to ignore: stricter.",
+    description: "Lowers the expected votes when nodes leave cleanly.",
+    tradeOff: "Harmless, because Quorate is stricter.",
   },
   {
     section: "quorum",
@@ -150,8 +150,7 @@ export const NOT_HONOURED_KEYS: readonly ReferenceKey[] = [
     use: "notHonoured",
     defaultDescription: "off",
     description: "Keeps the highest number of expected votes ever seen.",
-    tradeOff:
-      "Harmless to ignore: votes change only by a committed configuration, which needs the old quorum too.",
+    tradeOff: "Harmless. Votes change only with the configuration, and the old quorum has to agree to that.",
   },
   {
     section: "resources",
@@ -159,7 +158,7 @@ export const NOT_HONOURED_KEYS: readonly ReferenceKey[] = [
     type: TEXT,
     use: "notHonoured",
     defaultDescription: "off",
-    description: "Watchdog that corosync feeds.",
-    tradeOff: "Harmless to ignore here: which watchdog is in force, if any, is in `quorate status`.",
+    description: "Names the watchdog that corosync feeds.",
+    tradeOff: "Harmless. Quorate's own watchdog is set in `fencing.watchdog`.",
   },
 ];

@@ -19,9 +19,9 @@ export const FENCING_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "5000",
     description:
-      "With `quorum.two_node`: how much longer than the master the other host waits before it has the master switched off. Both may be alive and only be cut off from each other.",
+      "With `quorum.two_node`, both hosts may be alive and try to switch each other off. The master goes first, and the other host waits this much longer.",
     tradeOff:
-      "Shorter than a device needs to switch off, both hosts may be switched off; longer, the death of a master whose power stays on is waited out for longer.",
+      "Set it above the time that a device takes to switch a host off, or both may be switched off. A longer time delays the takeover from a master that hangs.",
   },
   {
     section: "fencing.watchdog",
@@ -30,11 +30,9 @@ export const FENCING_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "/dev/watchdog",
     description:
-      "The watchdog's character device, the same on every host. Active only while the host runs a VM that the gates do not hold and that is not on a local disk; no other program may use it.",
-    formula:
-      "Fed five times in `timeout` while the host has a lease. After that it resets the host, and such a VM is started elsewhere automatically, `token` + 3 x `timeout` after the host was fenced. With `iTCO_wdt` or `wdat_wdt` it is 6 x `timeout`.",
+      "The watchdog's device, with the same path on every host. No other program may use it. It is armed only while the host runs a VM that the gates do not cover and that has no local disk. Quorate feeds it five times per `timeout` while the host has a lease.",
     tradeOff:
-      "A host that is merely cut off for longer than `timeout` is reset, with everything that runs on it. A host without the device starts such VMs all the same; if it falls silent, they wait until somebody confirms that it is off.",
+      "An armed host that is cut off for longer than `timeout` is reset, with everything on it. A host without the device still starts such VMs, but they then fail over only after `quorate node confirm-off`.",
   },
   {
     section: "fencing.watchdog",
@@ -42,9 +40,10 @@ export const FENCING_KEYS: readonly ReferenceKey[] = [
     type: { kind: "duration", minimum: 5000, maximum: 300_000, secondsBelow: 5000 },
     use: "honoured",
     default: "10000",
-    description: "Unfed for so long, it resets the host. Whole seconds, and three tokens at the least.",
+    description:
+      "The watchdog resets the host when it has not been fed for this long. Give whole seconds, and at least three tokens. A VM that relies on it is started elsewhere one token and three timeouts after its host was fenced, or six timeouts with `iTCO_wdt` or `wdat_wdt`.",
     tradeOff:
-      "Shorter, VMs start elsewhere sooner, and a short outage, a restart of Quorate or a busy host is a reset; longer, later.",
+      "A shorter timeout speeds up that failover, but a brief outage, a restart of Quorate or a busy host may then cause a reset.",
   },
   {
     section: "fencing.watchdog",
@@ -52,17 +51,17 @@ export const FENCING_KEYS: readonly ReferenceKey[] = [
     type: BOOLEAN,
     use: "honoured",
     default: "no",
-    description:
-      "`yes`: accept the kernel's software watchdog (softdog) if the board has none. It fails together with the kernel.",
+    description: "Whether the kernel's software watchdog is accepted on a board that has no other.",
+    tradeOff: "It does not reset a host whose kernel hangs.",
   },
   {
     section: "fencing.device",
     key: "node",
     type: { kind: "integer", minimum: 1, maximum: 0xffff_ffff },
     use: "honoured",
-    defaultDescription: "none: needed in each section",
-    description: "The node whose host the device switches off, by its id. One device for each node at most.",
-    tradeOff: "A host with two supplies needs an agent that switches both, as a management board does.",
+    defaultDescription: "required",
+    description: "The id of the node that this device switches off. A node can have only one device.",
+    tradeOff: "If the host has two power supplies, the agent must switch both off, as a BMC does.",
   },
   {
     section: "fencing.device",
@@ -74,12 +73,11 @@ export const FENCING_KEYS: readonly ReferenceKey[] = [
       rule: "its name, as fence_ipmilan, or an absolute path",
     },
     use: "honoured",
-    defaultDescription: "none: needed in each section",
+    defaultDescription: "required",
     description:
-      "The program that switches the host off, of Debian's fence-agents or one that speaks as they do: `key=value` lines on its input; `action=status` ends with 0 for on and 2 for off. Every node that may become master needs it.",
-    formula:
-      "The master runs it, and only for a host that has dropped out of the cluster, is fenced and silent, while a VM that the gates do not hold waits for it: `status`, then `off`, then `status` until it says off.",
-    tradeOff: "The host stays off until somebody switches it on.",
+      "The program that switches the host off, which every host that can become master needs. It is one of Debian's fence-agents, or has their interface: it reads `key=value` lines, and for `action=status` it exits with 0 for on and 2 for off.",
+    tradeOff:
+      "The master runs `status`, then `off`, then `status` until the host is off. It does so only for a silent, fenced host, and only while a VM that the gates do not cover waits for that host. The host stays off until you switch it on.",
   },
   {
     section: "fencing.device",
@@ -88,9 +86,9 @@ export const FENCING_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "30000",
     description:
-      "How long one call of the agent may take before it is killed, and how long `off` may take to show in `status`.",
+      "How long one call of the agent may take before it is killed, and how long the host may take to go off.",
     tradeOff:
-      "Shorter than the agent really needs, it never succeeds; longer, a device that hangs is noticed later.",
+      "Set it above the time that the agent needs, or fencing never succeeds. With a longer time, a device that hangs is noticed later.",
   },
   {
     section: "fencing.device",
@@ -99,7 +97,7 @@ export const FENCING_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: "none",
     description:
-      "A file with more of the agent's parameters, one `key=value` on a line: what must not be in this configuration, which is copied to all nodes and kept. Read anew for each call; root's, mode 0600, the same path on every node that may become master.",
+      "A file with the agent's secret parameters, one `key=value` on each line. It must belong to root, have mode 0600, and exist on every host that can become master. It is read for each call.",
   },
   {
     section: "fencing.device",
@@ -109,6 +107,6 @@ export const FENCING_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: "none",
     description:
-      "Every other key is the agent's parameter of that name (`ip`, `username`, `plug`, `lanplus`, `password_script` …; see its manual page). `action` cannot be set, and a password in this file is refused.",
+      "Every other key is passed to the agent, such as `ip`, `username`, `plug`, `lanplus` or `password_script`; see the agent's manual page. You cannot set `action`. Passwords are refused here, because the configuration is copied to all nodes and kept.",
   },
 ];

@@ -1,55 +1,56 @@
 import { CONFIG_REFERENCE, REFERENCE_SECTIONS } from "./reference.ts";
 import type { ReferenceKey, ReferenceSection } from "./types.ts";
 import { RESTART_MS, TOKEN_MINIMUM_MS, TOKEN_RESTART_MS, timingOf } from "../timing.ts";
-import { expectation } from "../values/value-types.ts";
+import { expectation, type ValueType } from "../values/value-types.ts";
 
 const INTRODUCTION = `# Configuration reference
 
-<!-- Made from packages/corosync-conf/src/reference by \`node packages/corosync-conf/src/generate.ts\`. Change it there. -->
+<!-- Generated from packages/corosync-conf/src/reference by \`node deploy/checks/generated.ts --write\`. Do not edit. -->
 
-One file, \`/etc/quorate/cluster.conf\`, the same on every node, in the grammar of corosync.conf. A corosync.conf
-works as it is; so does the original's file. Everything has a default, save who the nodes are.
-\`quorate config check FILE\` says all that is wrong with a file at once, as \`file:line:column: what; what to do\`,
-and ends with 78 when a node would not start with it. \`quorate config show --effective\` prints every value that
-counts, and where it comes from.
+The configuration is one file, \`/etc/quorate/cluster.conf\`, which is the same on every node. It has the grammar of
+corosync.conf, and an existing corosync.conf works as it is. Only the list of nodes is required. The manual shows how to
+[change the configuration](../manual/change-configuration.md).
 
-## How the file is read
+\`quorate config check FILE\` lists every error in a file, with its line, column and remedy. It exits with 78 if a node
+would not start with that file. \`quorate config show --effective\` prints every value in force, and where it comes from.
 
-- Line by line: a comment (\`#\` as the first thing on it), \`section {\`, \`}\`, or \`key: value\`. Blanks and tabs around
-  these don't matter. \`section{\` is fine. Each of these needs a line of its own: \`node { nodeid: 1 }\` is refused, as
-  by corosync.
-- A comment behind a value is no comment: corosync reads \`#\` and the rest as part of the value, and so do we, with a
-  warning. A value may contain blanks, \`:\`, \`#\` and \`}\`, but no \`{\`, which always starts a section.
-- Sections of one name are read as one, as by corosync, save those that are things of their own ("one for each"
-  below). A key that is there twice with two values is refused: corosync takes the last, we don't guess.
-- Durations are whole milliseconds, without a unit. A value that makes sense in seconds alone (\`shutdown_grace: 60\`)
-  counts as it stands, with a warning. Other numbers are decimal digits too.
-- Quotes mean nothing here; corosync takes them for a part of the value. A number, an address or a word in quotes is
-  refused. A name, an interface or text for another program is read without what stands around it (quotes, blanks that
-  cannot be seen), with a warning. \`command\` is the shell's, quotes and all; \`cluster_name\` counts as it stands,
-  since a running cluster must not change it.
-- Yes and no are \`on\`, \`yes\`, \`1\`, \`true\` and \`off\`, \`no\`, \`0\`, \`false\`.
-- Unknown sections and keys are kept without effect, which a note says; a warning does where a name is misspelt, and in the sections that only Quorate reads.
-- Line endings (CRLF too), order, comments and layout stay as they are when Quorate changes a value; what isn't
-  changed is written back byte for byte. With \`version: 2\` in the input \`corosync -t\` accepts what is written.
+## Syntax
 
-## What is refused, and what is only named
+- Each line is a comment, \`section {\`, \`}\` or \`key: value\`. Blanks and tabs around these do not matter. A section on
+  one line, such as \`node { nodeid: 1 }\`, is refused.
+- A comment begins with \`#\` and needs its own line. After a value, \`#\` and the rest of the line are part of the value,
+  as in corosync, and you get a warning.
+- A value may contain blanks, \`:\`, \`#\` and \`}\`. It cannot contain \`{\`, which always starts a section.
+- Repeated sections are merged, except those that describe one item each, such as \`node\`. A key that is given twice
+  with different values is refused.
+- Numbers are whole and decimal. Durations are in milliseconds, and have no unit. A duration that looks like seconds,
+  such as \`shutdown_grace: 60\`, still counts as milliseconds, and you get a warning.
+- A boolean is \`on\`, \`yes\`, \`1\` or \`true\`, or else \`off\`, \`no\`, \`0\` or \`false\`.
+- Do not quote values. A number, an address or a keyword in quotes is refused. Quotes and invisible blanks around a name,
+  an interface or a text for another program are removed, with a warning. They are kept in \`command\`, where the shell
+  reads them, and in \`cluster_name\`, because a running cluster must not change its name.
+- Unknown sections and keys are kept, and have no effect. You get a warning if the name looks misspelt or is in a
+  section that only Quorate reads, and otherwise a note.
+- When Quorate changes a value, it keeps the rest of the file byte for byte, including comments and line endings. If
+  the file has \`version: 2\`, \`corosync -t\` accepts the result.
 
-Refused: broken syntax; a word where a number must stand, or a number out of range; no node, a second
-nodelist (corosync would lay it over the first), a node without \`nodeid\`
-or \`ring0_addr\`, an id or an address that is there twice, nodes whose rings have different numbers, two address families on one ring;
-no node that may lead (all \`prio: 0\`); votes of which all nodes together are no quorum; unsafe timing; a cluster address
-that is also a node's, is there twice, or isn't an address a host can have; two rings in one place; ports that are
-missing, there twice, or also the message servers'; a managed service with both, or neither, \`unit\` and \`command\`.
+## What is refused
 
-Warnings, because it is safe but not what one wants: two nodes without a third vote (the majority of two is two, so
-the death of one stops the other; never two masters), votes so that the death of one node stops all, one node alone.
+| subject | a file is refused if |
+| --- | --- |
+| values | its syntax is broken, or a value has the wrong type or is out of range |
+| nodes | it has no node or two node lists, a node lacks \`nodeid\` or \`ring0_addr\`, an id or an address occurs twice, or all nodes have \`prio: 0\` |
+| rings | the nodes use different ring numbers, a ring mixes IPv4 and IPv6, or a ring has two \`interface\` sections |
+| votes and timing | all nodes together would have no quorum, or the timing is unsafe |
+| cluster addresses | one occurs twice, belongs to a node, or is not an address that a host can have |
+| the managed service | it has both \`unit\` and \`command\`, or neither; a port is missing, occurs twice or belongs to the message servers |
+| corosync's features | it has \`two_node\` without a power device for each node, or it needs a quorum \`device\` to survive the loss of one node |
 
-What corosync would do and we don't is named by \`check\` and by \`status\`. Ignoring it never endangers data, because a
-quorum here is a strict majority of all votes, at least as strict as any of these. It is **dangerous** where it turns a
-failure which the file means to survive into a stop of everything: \`two_node\` without a power device for each of the two
-nodes; a quorum \`device\` where the loss of one node leaves no majority. There the node refuses to start until the file says
-what is meant: a third vote (\`quorate witness\` makes one on any small computer), power devices, or the line deleted.
+In the last case the cluster would stop at a failure that the file is meant to survive. Add a witness or power devices,
+or delete the setting.
+
+You get only a warning if the failure of one node would stop the cluster, as with a single node, or with two nodes and no
+third vote. Such a cluster is safe, but not highly available.
 `;
 
 /** Renders the whole of docs/reference/configuration.md. */
@@ -74,15 +75,16 @@ function timingTable(): string {
     "",
     tableRow(["", ...tokens.map((tokenMs) => `T = ${tokenMs}`)]),
     tableRow(["---", ...tokens.map(() => "---:")]),
-    cells("heartbeat, T/10", ({ heartbeatMs }) => heartbeatMs),
-    cells("lease, T * (1 - 0.01)", ({ leaseMs }) => leaseMs),
-    cells("permit M, max(20, T/20)", ({ permitMs }) => permitMs),
-    cells("what a lease must outlive, 4 * T/10 + 2 * M + 20", ({ leaseNeedMs }) => leaseNeedMs),
-    cells("address on the next master after a host's death, up to 1.3 T", ({ tokenMs }) => tokenMs * 1.3),
+    cells("heartbeat interval: T/10", ({ heartbeatMs }) => heartbeatMs),
+    cells("lease: T less 1 % for clock error", ({ leaseMs }) => leaseMs),
+    cells("margin M for a late renewal of the gate: max(20, T/20)", ({ permitMs }) => permitMs),
+    cells("shortest safe lease: 4 * T/10 + 2 * M + 20", ({ leaseNeedMs }) => leaseNeedMs),
+    cells("longest gap of the address after the master's death: 1.3 T", ({ tokenMs }) => tokenMs * 1.3),
     "",
-    `T = ${TOKEN_MINIMUM_MS} is the smallest that is accepted: a lease just outlives two lost heartbeats and the renewal that`,
-    `follows. From ${TOKEN_RESTART_MS} on, the master's gate also stays open while a crashed Quorate process restarts, which takes up to`,
-    `${RESTART_MS} ms on a slow host. Before a renewal, the gate has the lease minus T/4, M and 20 ms left.`,
+    `T is the token. A lease must outlast two lost heartbeats and the renewal that follows them, so the smallest token is ${TOKEN_MINIMUM_MS}.`,
+    "Just before a renewal, the gate has the lease minus T/4, M and 20 ms left.",
+    `With a token of ${TOKEN_RESTART_MS} or more, that covers the restart of a crashed Quorate process, which takes up to ${RESTART_MS} ms on a slow host.`,
+    "[Sizing](sizing.md#choose-the-token) says how to choose the token.",
     "",
   ].join("\n");
 }
@@ -94,18 +96,9 @@ function sectionTable(section: ReferenceSection, rows: readonly ReferenceKey[]):
     "",
     section.description,
     "",
-    tableRow(["key", "value", "default", "what it does", "formula", "trade-off"]),
-    tableRow(["---", "---", "---", "---", "---", "---"]),
-    ...rows.map((row) =>
-      tableRow([
-        keyCell(row),
-        expectation(row.type),
-        defaultCell(row),
-        row.description,
-        row.formula ?? "",
-        row.tradeOff ?? "",
-      ]),
-    ),
+    tableRow(["key", "value", "default", "meaning"]),
+    tableRow(["---", "---", "---", "---"]),
+    ...rows.map((row) => tableRow([keyCell(row), valueCell(row.type), defaultCell(row), meaningCell(row)])),
     "",
   ];
   return lines.join("\n");
@@ -115,9 +108,11 @@ function notHonouredTable(): string {
   const keys = CONFIG_REFERENCE.filter((row) => row.use === "notHonoured");
   const sections = REFERENCE_SECTIONS.filter((row) => row.use === "notHonoured");
   return [
-    "## Named, and not honoured",
+    "## Features of corosync that Quorate lacks",
     "",
-    tableRow(["what", "in corosync", "ignoring it"]),
+    "`quorate check` and `quorate status` report these settings as `not_honoured`. Ignoring them never endangers data.",
+    "",
+    tableRow(["setting", "what it does in corosync", "the effect of ignoring it"]),
     tableRow(["---", "---", "---"]),
     ...keys.map((row) => tableRow([`\`${row.section}.${row.key}\``, row.description, row.tradeOff ?? ""])),
     ...sections.map((row) => tableRow([`\`${row.section} { … }\``, row.description, row.ignoring ?? ""])),
@@ -133,9 +128,9 @@ function ignoredTable(): string {
   }
   const sections = REFERENCE_SECTIONS.filter((row) => row.use === "ignored");
   return [
-    "## Kept, without effect",
+    "## Settings of corosync that have no effect",
     "",
-    tableRow(["what", "why"]),
+    tableRow(["setting", "why"]),
     tableRow(["---", "---"]),
     ...[...byDescription].map(([description, names]) => tableRow([names.join(", "), description])),
     ...sections.map((row) => tableRow([`\`${row.section} { … }\``, row.description])),
@@ -146,6 +141,17 @@ function ignoredTable(): string {
 function keyCell(row: ReferenceKey): string {
   const also = row.also === undefined ? "" : `, also ${row.also.map((key) => `\`${key}\``).join(", ")}`;
   return `\`${row.key}\`${also}`;
+}
+
+/** Names the common types briefly, because the page's section "Syntax" explains them once. */
+function valueCell(type: ValueType): string {
+  if (type.kind === "integer") return `${type.minimum} to ${type.maximum}`;
+  if (type.kind === "duration") return `${type.minimum} to ${type.maximum} ms`;
+  return type.kind === "boolean" ? "boolean" : expectation(type);
+}
+
+function meaningCell({ description, tradeOff }: ReferenceKey): string {
+  return tradeOff === undefined ? description : `${description} ${tradeOff}`;
 }
 
 function defaultCell(row: ReferenceKey): string {

@@ -10,8 +10,8 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     key: "address",
     type: { kind: "address" },
     use: "honoured",
-    defaultDescription: "none: needed in each section",
-    description: "An address that only the master answers for. One section for each address.",
+    defaultDescription: "required",
+    description: "The floating IP address, on which only the master answers.",
   },
   {
     section: "cluster_ip",
@@ -21,7 +21,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "vmbr0",
     description:
-      "Interface that carries the address, the same on every node. Its carrier is a condition for being master.",
+      "The interface for the address, with the same name on every host. A host on which it has no carrier cannot be master.",
   },
   {
     section: "cluster_ip",
@@ -30,9 +30,9 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     type: { kind: "mask" },
     use: "honoured",
     defaultDescription: "32 for IPv4, 128 for IPv6",
-    description: "Mask of the address: a length (24) or, for IPv4, a dotted mask (255.255.255.0).",
+    description: "The prefix length of the address, or a dotted mask for IPv4.",
     tradeOff:
-      "With the default the address adds no route; the interface's own network address does that. A shorter mask makes the address a source for that network too.",
+      "With the default, the address adds no route, and the host's own address provides the route to its network. With a shorter prefix, the cluster address can also be the source of traffic to that network.",
   },
   {
     section: "cluster_ip",
@@ -41,9 +41,9 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: "none",
     description:
-      "Another computer on the network of the address, a gateway mostly. A host that gets no answer from it can't serve the address, so the role goes to one that does.",
+      "A ping target on the address's network, usually the gateway. If a host gets no answer from it, the master role goes to a host that does. This is unrelated to the section `witness`.",
     tradeOff:
-      "Needed only with two hosts: with three or more they see among themselves whose port is silent. A wrong one makes each election a token longer.",
+      "Only two hosts need it, because three or more can tell among themselves which one is cut off. A target that never answers makes each election a token longer.",
   },
   {
     section: "cluster_ip",
@@ -52,17 +52,18 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: "none",
     description:
-      "Router for what is sent from this address, in place of the host's default route. The host's own traffic is not affected.",
+      "The router for packets that are sent from this address, in place of the host's default route. The host's own traffic is not affected.",
   },
   {
     section: "cluster_ip.route",
     key: "to",
     type: { kind: "destination" },
     use: "honoured",
-    defaultDescription: "none: needed in each section",
+    defaultDescription: "required",
     description:
-      "Where the route leads. It must not contain a node, the witness, storage or the address of a VM's probe. `default` is for hosts without a default route.",
-    tradeOff: "The master's connections to there come from the cluster address, so they break when it moves.",
+      "The route's destination. It must not contain a node, the witness, a storage or the address of a VM's probe. `default` is for hosts without a default route.",
+    tradeOff:
+      "The master's connections to this destination come from the cluster address, so they break when the address moves.",
   },
   {
     section: "cluster_ip.route",
@@ -71,7 +72,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     type: { kind: "gateway" },
     use: "honoured",
     defaultDescription: "the address's `gateway`",
-    description: "Router on the interface of the address.",
+    description: "The router, which must be on the interface of the cluster address.",
   },
   {
     section: "ihttpd",
@@ -89,9 +90,8 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     type: PORT,
     use: "honoured",
     defaultDescription: "none",
-    description: "A TCP port of the managed service, on the cluster address.",
-    formula:
-      "A new master waits until each of them accepts connections; a service that doesn't become ready three times in a minute gives the role away.",
+    description:
+      "A TCP port of the managed service, on the cluster address. A new master waits until each port accepts connections. If the service fails to become ready three times in a minute, the master hands over.",
   },
   {
     section: "managed_service",
@@ -104,7 +104,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     },
     use: "honoured",
     defaultDescription: "none",
-    description: "The service that runs only on the master, as a systemd unit. Either this or `command`.",
+    description: "The service's systemd unit. Give either `unit` or `command`.",
     tradeOff: "The unit must not be enabled to start at boot.",
   },
   {
@@ -113,10 +113,8 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     type: { kind: "command" },
     use: "honoured",
     defaultDescription: "none",
-    description:
-      "The service that runs only on the master, as a command in the foreground, given to /bin/sh -c.",
-    tradeOff:
-      "It cannot contain a {, which in this grammar starts a section; put such a command into a script.",
+    description: "A command that runs the service in the foreground. It is run by `/bin/sh -c`.",
+    tradeOff: "It cannot contain `{`, which starts a section. Put such a command into a script.",
   },
   {
     section: "managed_service",
@@ -124,9 +122,10 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     type: TIMEOUT,
     use: "honoured",
     default: "30000",
-    description: "How long the service may take until it answers on its ports.",
+    description:
+      "How long the service may take to answer on its ports. After that the master hands over, and each further node gets twice the time of the one before.",
     tradeOff:
-      "Shorter notices a hanging start sooner. Shorter than a real start takes, other nodes are tried first, each with twice the time of the one before; the last one begins anew after four times this, and gives each further start twice as long.",
+      "If no other node can take over, the service is restarted after four times this value, and each further start may take twice as long. Set it above the service's slowest start.",
   },
   {
     section: "managed_service",
@@ -134,9 +133,9 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     type: TIMEOUT,
     use: "honoured",
     default: "10000",
-    description: "How long the service may take to end before it is killed.",
+    description: "How long the service may take to stop before it is killed.",
     tradeOff:
-      "The address is closed first and doesn't wait for this; only the service's next start elsewhere may meet a late rest of it.",
+      "The address moves without waiting for that, so the service may start on the new master while it is still stopping on the old one.",
   },
   {
     section: "bus",
@@ -144,7 +143,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     type: PORT,
     use: "honoured",
     default: "5407",
-    description: "TCP port on which the nodes' message servers reach each other, with mutual TLS.",
+    description: "The TCP port on which the nodes' message servers connect to each other, with mutual TLS.",
   },
   {
     section: "paths",
@@ -152,9 +151,9 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     type: { kind: "path" },
     use: "honoured",
     defaultDescription: "in the run directory",
-    description: "Lock file of the managed service. The original's: /tmp/.lock.vmmgr.service.",
+    description: "The lock file of the managed service. corolistener uses `/tmp/.lock.vmmgr.service`.",
     tradeOff:
-      "In a directory where everybody may write, somebody may put a symbolic link there; it is never followed, the node then refuses.",
+      "Quorate refuses a symbolic link at this path, so prefer a directory to which only root can write.",
   },
   {
     section: "paths",
@@ -163,7 +162,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: "in the run directory",
     description:
-      "Marker of a finished failover: the VMs of failed nodes were ordered to start elsewhere, or two tokens have passed. The original's: /tmp/.lock.vmmgr.relocated.",
+      "A file that the new master creates after a failover, once it has ordered the start of the failed hosts' VMs, or after two tokens. corolistener uses `/tmp/.lock.vmmgr.relocated`.",
   },
   {
     section: "automation",
@@ -171,7 +170,6 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     type: { kind: "instant" },
     use: "honoured",
     defaultDescription: "armed",
-    description:
-      "Automatic failover is off on all nodes until then, and comes back automatically. Written by `quorate disarm` and `quorate arm`.",
+    description: "Automatic failover is off until this time. Set it with `quorate disarm` and `quorate arm`.",
   },
 ];

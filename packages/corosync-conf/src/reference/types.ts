@@ -32,9 +32,7 @@ export interface ReferenceKey {
   /** The manual's text for a default that is computed or does not exist. */
   readonly defaultDescription?: string;
   readonly description: string;
-  /** How the value enters the cluster's calculations. */
-  readonly formula?: string;
-  /** The cost of a higher value, a lower value or the other choice. */
+  /** The cost of a higher value, a lower value or the other choice. The manual prints it after the description. */
   readonly tradeOff?: string;
 }
 

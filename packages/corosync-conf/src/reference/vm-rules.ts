@@ -42,7 +42,7 @@ export const VM_RULE_KEYS: readonly ReferenceKey[] = [
     default: "20",
     description:
       "Automatic rebalancing acts when the loads of the fullest and the emptiest host differ by more percentage points than this.",
-    tradeOff: "Lower, the hosts are more even, at the cost of more live migrations.",
+    tradeOff: "A lower value keeps the hosts more even, and causes more live migrations.",
   },
   {
     section: "machines",
@@ -51,7 +51,7 @@ export const VM_RULE_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "600000",
     description: "How long automatic rebalancing waits after a migration, a failover or a host's return.",
-    tradeOff: "Shorter, VMs may be migrated to a host that is about to fail again.",
+    tradeOff: "With a shorter wait, VMs may be migrated to a host that is about to fail again.",
   },
   {
     section: "machines.group",
@@ -66,8 +66,8 @@ export const VM_RULE_KEYS: readonly ReferenceKey[] = [
     key: "name",
     type: { kind: "vm" },
     use: "honoured",
-    defaultDescription: "none: needed in each section",
-    description: "The VM. If there is none of that name yet, the rules apply as soon as there is.",
+    defaultDescription: "required",
+    description: "The VM's name. If no such VM exists yet, the rules apply once it is defined.",
   },
   ...VM_RULE_LIST.map(referenceOf),
 ];

@@ -17,7 +17,7 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     type: TEXT,
     use: "honoured",
     default: "qemu:///system",
-    description: "Libvirt's URI of the own host, the same on every node.",
+    description: "The libvirt URI by which each host reaches its own libvirt.",
   },
   {
     section: "machines",
@@ -25,7 +25,8 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     type: PORT,
     use: "honoured",
     default: "16509",
-    description: "TCP port on which the libvirtd of nodes of older versions take live migrations.",
+    description:
+      "Has no effect, because live migration needs no port of libvirtd. The key is accepted so that existing files stay valid.",
   },
   {
     section: "machines",
@@ -44,11 +45,10 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     type: { kind: "duration", minimum: 0, maximum: 600_000, secondsBelow: 100 },
     use: "honoured",
     default: "500",
-    description: "How long data that a host has sent may still reach the storage after its gate is closed.",
-    formula:
-      "A VM of a fenced host starts elsewhere no sooner than this after the host was fenced. The default is what two switches and an array's queue may hold back, ten times over; bytes that the host itself still holds never leave it.",
+    description:
+      "How long a failover waits, after the old host's gate has closed, for writes that are still in the switches or in the storage's queue.",
     tradeOff:
-      "Longer, each relocation takes that much longer. Shorter than what the network and the array really hold back, a late write may overtake the new copy's. Below the default, the gate monitor may also be too late after a flush of nftables.",
+      "Raise it for slow storage, or a late write could overwrite what the new instance has written. Each failover then takes that much longer. Do not lower it, because the gate monitor also needs this time after a flush of nftables.",
   },
   {
     section: "machines",
@@ -57,11 +57,9 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "10000",
     description:
-      "How long a lost host keeps its VMs. They run on there for most of this time, but at most 30 s, and keep their memory if it returns; afterwards they are started on other hosts.",
-    formula:
-      "Counted from the host's last heartbeat, or from the end of a loss of quorum. Skipped when the host is known to have left, rebooted or been switched off. With 0, VMs are started elsewhere as soon as the host is fenced. `quorate vm policy --relocate-after` sets it for one VM. The cluster address does not wait for it.",
+      "How long a lost host keeps its VMs before they are started elsewhere. The time counts from the host's last heartbeat, or from the return of the quorum. The VMs run on there for most of this time, but for at most 30 s, and keep their memory if the host returns. With 0, they are started elsewhere as soon as the host is fenced. `quorate vm policy --relocate-after` sets it for one VM.",
     tradeOff:
-      "Longer, the VMs of a dead host are down for that much longer. Shorter, a brief network outage restarts them from their disks, as after a power loss.",
+      "A longer wait keeps the VMs of a dead host down for longer. With a shorter one, a brief network outage restarts them. There is no wait for a host that has left or rebooted, and reports its VMs gone. If you confirm that a host is off, its VMs still wait for as long as they could have run on there. The cluster address never waits.",
   },
   {
     section: "machines",
@@ -70,9 +68,8 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "120000",
     description:
-      "After the whole cluster was off, or its network was: how long hosts that have not appeared yet are waited for before their VMs are started elsewhere.",
-    tradeOff:
-      "Shorter than the slowest host takes to boot, its VMs are started elsewhere at each such start.",
+      "How long Quorate waits for missing hosts after the whole cluster or its network was down. Their VMs are then started elsewhere.",
+    tradeOff: "Set it above the boot time of your slowest host.",
   },
   {
     section: "machines",
@@ -82,7 +79,7 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     default: String(FAILED_GUEST_GRACE_MS),
     defaultNote: "only for on_failure: restart; a stop has no limit",
     description:
-      "How long a guest that is asked to shut down may take before it is forced off. Unless you set it, a host that must stop gives a guest 300 s.",
+      "How long a guest may take to shut down before it is forced off. If you do not set it, `quorate vm stop` waits without a limit, a failed guest gets 60 s, and a guest whose host must stop gets 300 s.",
     tradeOff: "A guest that is forced off loses what it has not written yet.",
   },
   {
@@ -92,11 +89,9 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "30000",
     description:
-      "How long a VM waits with its memory for a storage that does not answer its host before it is started on one that the storage answers.",
-    formula:
-      "Counted from when the host has noticed it, which takes 1 to 7 s. The default is what a switch port takes to forward again by the spanning tree protocol; the minimum is when every host has noticed a storage that is gone for all.",
+      "How long a VM waits when its host has lost a storage that other hosts still reach. It is then restarted on one of those. The time counts from when the host notices the loss, which takes 1 to 7 s.",
     tradeOff:
-      "Shorter, a short break costs the guest's memory: it starts from its disk, as after a power loss. Longer, it is stalled for longer.",
+      "The default outlasts the time for which STP blocks a switch port. With a shorter time, a brief outage restarts the guest. With a longer one, the guest stalls for longer.",
   },
   {
     section: "machines",
@@ -105,7 +100,7 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "100",
     description:
-      "How much of a host's memory its VMs may have together, including the unmanaged ones that run. The host also keeps what it uses itself. A VM may exceed the limit where it last ran, as far as it did then.",
+      "The share of a host's memory that its VMs may have together, including running unmanaged VMs. The memory that the host uses itself is kept free too. A VM still fits where it last ran, even above this limit, unless it has grown or later arrivals have taken its memory.",
     tradeOff: "Above 100, more VMs find a place after a failure, but hosts may swap.",
   },
   {
@@ -116,7 +111,7 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     default: "400",
     defaultNote: "only ranks hosts; no limit",
     description:
-      "How many virtual CPUs a host's VMs may have together, as a percentage of its processors. It is a limit only if you set it, and never where a VM last ran.",
+      "How many vCPUs a host's VMs may have together, as a percentage of its processors. It is a limit only if you set it, and never keeps a VM from the host where it last ran.",
   },
   {
     section: "machines",
@@ -133,9 +128,9 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "2",
     description:
-      "How many live migrations a host has part in at a time, from it or to it; the others wait their turn.",
+      "How many live migrations a host takes part in at once, as source or target. Further ones wait their turn.",
     tradeOff:
-      "With more, each takes longer on the same network, and a guest that writes faster than its share is sent is slowed down, or stays.",
+      "With more, each gets less bandwidth, so a busy guest is slowed down more, or cannot be migrated.",
   },
   {
     section: "machines",
@@ -143,8 +138,7 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     type: { kind: "word", words: ["on", "off"] },
     use: "honoured",
     default: "on",
-    description:
-      "Whether a live migration is encrypted and authenticated. One from or to an older version never is.",
+    description: "Whether live migrations are encrypted and authenticated.",
     tradeOff:
       "Encryption takes up to one core on both hosts, which may limit the speed. Without it, anybody on the network can read and change the guest's memory.",
   },
@@ -188,7 +182,7 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: `${REPLICATION_DEFAULTS.rebuildAfterMs} (30 minutes)`,
     description:
-      "How many milliseconds a host may be away before its copies of replicated disks are built anew on other hosts.",
+      "How many milliseconds a host may be away before its copies of replicated disks are rebuilt on other hosts.",
     tradeOff:
       "A rebuild copies everything, whereas a host that returns receives only the changes. Until either is complete, the VM cannot fail over.",
   },
@@ -199,7 +193,7 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: String(DEFAULT_VERIFY_DAYS),
     description:
-      "After how many days the two copies of a replicated VM are compared again, as by `quorate vm verify`. 0 means never.",
+      "After how many days the two copies of a replicated VM are compared again, as by `quorate vm verify`. With 0, they are never compared.",
     tradeOff:
       "A comparison reads the whole disks on both hosts, at up to `resync_bandwidth`. Without it, a damaged copy shows only after a failover.",
   },
@@ -208,28 +202,29 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     key: "address",
     type: { kind: "address" },
     use: "honoured",
-    defaultDescription: "none: needed in each section",
+    defaultDescription: "required",
     description:
-      "An address of shared storage. Only the VMs' own processes reach that port from a host, and only while the host has a lease.",
+      "The address of the storage server. From a host, only the processes of VMs reach this address and port, and only while the host has a lease.",
   },
   {
     section: "machines.storage",
     key: "port",
     type: PORT,
     use: "honoured",
-    defaultDescription: "none: needed in each section",
-    description: "Its TCP port: 10809 for NBD, 3260 for iSCSI. For Ceph there is `storage_network`.",
+    defaultDescription: "required",
+    description:
+      "The server's TCP port, usually 10809 for NBD and 3260 for iSCSI. For Ceph, use `storage_network` instead.",
   },
   {
     section: "machines.storage_network",
     key: "network",
     type: { kind: "subnet" },
     use: "honoured",
-    defaultDescription: "none: needed in each section",
+    defaultDescription: "required",
     description:
-      "Where your Ceph's monitors and OSDs are. VMs reach them only while their host has a lease. Those with `rbd` disks begin connections to nothing else from their next start on, and so the lease fences them.",
+      "The network of Ceph's monitors and OSDs. VMs reach it only while their host has a lease. From its next start, a VM with `rbd` disks can open no connection to any other network, so list every network that has OSDs.",
     tradeOff:
-      "OSDs elsewhere are out of their reach. On the hosts, VMs that libvirt runs without Quorate and the kernel's own clients (`rbd map`, CephFS) lose this Ceph at once; Ceph's daemons and other programs do not.",
+      "The hosts' kernel clients (`rbd map`, CephFS) lose this Ceph at once, and unmanaged VMs at their next start. Ceph's daemons and other programs keep their access.",
   },
   {
     section: "machines.storage_network",
@@ -237,45 +232,44 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     type: { kind: "ports" },
     use: "honoured",
     default: "3300,6789,6800-7568",
-    description: "The TCP ports there. The default is Ceph's: its monitors, then its OSDs.",
+    description: "The TCP ports of the monitors and OSDs. The default has Ceph's own defaults.",
   },
   {
     section: "machines.shared_mount",
     key: "path",
     type: { kind: "path" },
     use: "honoured",
-    defaultDescription: "none: needed in each section",
+    defaultDescription: "required",
     description:
-      "A directory that every host mounts from the same place, such as a cluster file system. No gate stops a host's writes there. NFS needs no entry, unless `vm define` says that it cannot be fenced.",
-    tradeOff:
-      "A VM with such a disk is moved on your command, and after a failure once its host is proved to be off. A directory that is each host's own, named here, would have it started elsewhere without its disk.",
+      "A directory that every host mounts from the same place, such as a cluster file system. NFS needs no entry, unless `quorate vm define` says that it cannot be fenced. No gate stops writes to this directory, so a VM with a disk in it fails over only once its host is proved to be off.",
+    tradeOff: "Never name a local directory, or its VMs are started on hosts that lack their disks.",
   },
   {
     section: "machines.lun",
     key: "wwid",
     type: { kind: "pattern", name: "a WWID", pattern: WWID, rule: "naa. or eui. and its hexadecimal digits" },
     use: "honoured",
-    defaultDescription: "none: needed in each section",
+    defaultDescription: "required",
     description:
-      "A LUN whose array is proved to honour SCSI-3 reservations. `quorate storage test` adds it. Every host registers with it, and its VMs fail over without a power device from their next start on.",
+      "A LUN whose array has passed `quorate storage test`, which adds this entry. Every host registers with the LUN, and its VMs fail over without a power device from their next start.",
     tradeOff:
-      "Only the cluster's hosts can write to the LUN. If you add one without the test, a silent host may go on writing to it after a failover.",
+      "Only the cluster's hosts can then write to the LUN. Do not add one without the test, because a silent host might go on writing to it after a failover.",
   },
   {
     section: "machines.group",
     key: "placement",
     type: { kind: "word", words: ["together", "apart"] },
     use: "honoured",
-    defaultDescription: "none: needed in each section",
+    defaultDescription: "required",
     description: "Whether the group's VMs run on one host, or on different ones.",
-    tradeOff: "If a strict group cannot be kept, VMs stay down, and `status` says which.",
+    tradeOff: "A VM stays down if its start would break a strict group, and `quorate status` says so.",
   },
   {
     section: "machines.group",
     key: "members",
     type: { kind: "machines" },
     use: "honoured",
-    defaultDescription: "none: needed in each section",
-    description: 'The group\'s VMs. A name with blanks is quoted: `"Home Server 1" web1`.',
+    defaultDescription: "required",
+    description: 'The group\'s VMs. Put a name with blanks in quotes: `"Home Server 1" web1`.',
   },
 ];

@@ -7,9 +7,9 @@ export const WITNESS_KEYS: readonly ReferenceKey[] = [
     key: "address",
     type: { kind: "address" },
     use: "honoured",
-    defaultDescription: "none: needed",
+    defaultDescription: "required",
     description:
-      "Where the hosts reach the witness. It answers to the address and port that they send from, so they need no open port for it.",
+      "The address at which the hosts reach the witness. The witness only replies, so the hosts need no open port for it.",
   },
   {
     section: "witness",
@@ -17,15 +17,15 @@ export const WITNESS_KEYS: readonly ReferenceKey[] = [
     type: PORT,
     use: "honoured",
     default: "5409",
-    description: "Its UDP port.",
+    description: "The witness's UDP port.",
   },
   {
     section: "witness",
     key: "nodeid",
     type: { kind: "integer", minimum: 1, maximum: 0xffff_ffff },
     use: "honoured",
-    defaultDescription: "none: needed",
-    description: "A number that no host has.",
+    defaultDescription: "required",
+    description: "The witness's id, which must differ from those of the hosts.",
   },
   {
     section: "witness",
@@ -37,8 +37,8 @@ export const WITNESS_KEYS: readonly ReferenceKey[] = [
       rule: "as `quorate-witness` prints it",
     },
     use: "honoured",
-    defaultDescription: "none: needed",
+    defaultDescription: "required",
     description:
-      "Public half of its key. Each host needs its own key to talk to a witness: `quorate keys` shows them.",
+      "The witness's public key. A cluster with a witness also needs a key for each host, which `quorate keys` shows.",
   },
 ];
