@@ -21,7 +21,7 @@ const REMEDIES: Record<ErrorCode, string> = {
   CONFIG_STALE:
     "Somebody else changed it meanwhile. Make the change again in the output of `quorate config show`, then apply it.",
   KEY_INVALID:
-    "Copy the keys directory from another node and keep the files' modes. Only the very first node creates keys: `quorate init`.",
+    "Copy the keys directory from another node and keep the files' modes. Only the first node of a cluster creates keys, with `quorate init`.",
   KEY_MODE: "Run `chmod go=` on the file named. If others may have read it: `quorate keys rotate`.",
   NODE_UNKNOWN: "Name a node by its id, name or address, as `quorate nodes` lists them.",
   STATE_MISSING: "For a new node: `quorate init`. For a node that lost its disk: recover.md, “A lost disk”.",
@@ -44,7 +44,7 @@ const REMEDIES: Record<ErrorCode, string> = {
   SYMLINK_REFUSED: "Remove the link, or choose a path in a directory that only root may write.",
   SERVICE_FAILED: "Read the service's own log: `managed-service.log` in the log directory, or its journal.",
   DISK_FULL: "Free space on the file system of the state directory. It is tried again automatically.",
-  HOST_UNREACHABLE: "Try `ssh HOST` as the same user; it says more.",
+  HOST_UNREACHABLE: "Run `ssh HOST` as the same user to see the full error.",
   BUS_UNREACHABLE:
     "Check that the node runs: `quorate status`. If it does, look at `nats-server.log` in the log directory.",
   REQUEST_TIMEOUT:
@@ -54,7 +54,7 @@ const REMEDIES: Record<ErrorCode, string> = {
   NOT_MASTER:
     "Wait for the election (about two token timeouts), then try again. If there is still no master: `quorate status`.",
   NOT_QUORATE: "Bring back enough nodes; `quorate status` lists those that are missing.",
-  UNSAFE: "Do first what the message says. Use `--force`, where it exists, only if you are sure.",
+  UNSAFE: "First do what the message says. Use `--force`, where it exists, only if you are sure.",
   MACHINES_OFF: "Add the section, with `libvirt_tools: follow` in it, by `quorate config apply FILE`.",
   MACHINE_UNKNOWN: "`quorate vm list` shows all VMs and their hosts.",
   MACHINE_EXISTS:

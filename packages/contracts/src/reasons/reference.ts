@@ -1,22 +1,14 @@
 /** Renders docs/reference/decisions.md from the tables of rules. generate.ts writes the file, and a test checks it. */
-import { DECISION_RULES, type DecisionTable, SHARED_DECISIONS, STATUS_FINDINGS } from "./rules.ts";
+import { DECISION_RULES, type DecisionTable, SHARED_DECISIONS } from "./rules.ts";
 
 function table(rules: DecisionTable): string[] {
-  const cell = (text: string) => text.replaceAll("|", "\\|");
-  return [
-    "| code | weight | rule | otherwise |",
-    "|---|---|---|---|",
-    ...Object.keys(rules)
-      .toSorted((left, right) => left.localeCompare(right))
-      .map((code) => {
-        const rule = rules[code];
-        return `| \`${code}\` | ${rule?.weight ?? ""} | ${cell(rule?.rule ?? "")} | ${cell(rule?.otherwise ?? "")} |`;
-      }),
-    "",
-  ];
+  const rows = Object.entries(rules)
+    .toSorted(([left], [right]) => left.localeCompare(right))
+    .map(([code, { weight, rule }]) => `| \`${code}\` | ${weight} | ${rule.replaceAll("|", "\\|")} |`);
+  return ["| code | weight | rule |", "|---|---|---|", ...rows, ""];
 }
 
-/** Renders each service's reason codes, with the rule behind each and what would have changed the outcome. */
+/** Renders each service's reason codes, with the rule behind each. */
 export function decisionsMarkdown(): string {
   const sections = Object.entries(DECISION_RULES).flatMap(([service, rules]) => [
     `## ${service}`,
@@ -29,11 +21,8 @@ export function decisionsMarkdown(): string {
     "<!-- Generated from packages/contracts/src/reasons (`npm run generate` there); do not edit. -->",
     "",
     "Each decision of a node's processes has a code. `quorate log` prints it in parentheses, and an event has it as `reason`.",
-    "`quorate why` prints the rule that was applied, and what would have led to another outcome. What *token*, *quorum*,",
-    "*lease* and the other words mean: the [glossary](../glossary.md).",
-    "",
-    "Codes are in capitals. Those of membership have hyphens instead; those of the supervisor, of operators' changes and of",
-    "`quorate status` are in small letters with underscores. Search for them as they are written here: they do not change.",
+    "This page gives the rule behind each code. `quorate why --verbose` also says what would have led to another outcome.",
+    "The codes are stable. Those that `quorate status` prints are under [problems](problems.md), and the [glossary](../glossary.md) defines the terms.",
     "",
     "| weight | what it is about |",
     "|---|---|",
@@ -45,11 +34,6 @@ export function decisionsMarkdown(): string {
     "## Any process",
     "",
     ...table(SHARED_DECISIONS),
-    "## What `quorate status` finds",
-    "",
-    "It lists these as problems, beside the codes above. *Otherwise* is what ends it.",
-    "",
-    ...table(STATUS_FINDINGS),
   ]
     .join("\n")
     .trimEnd()
