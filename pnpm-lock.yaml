@@ -578,6 +578,9 @@ importers:
       '@quorate/host':
         specifier: workspace:*
         version: link:../../packages/host
+      '@quorate/queries':
+        specifier: workspace:*
+        version: link:../../packages/queries
       '@quorate/runtime':
         specifier: workspace:*
         version: link:../../packages/runtime

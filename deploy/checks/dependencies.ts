@@ -76,7 +76,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   "packages/supervisor": own("contracts", "corosync-conf", "maintenance", "queries", "runtime"),
   "packages/testing": [],
   "services/config-distributor": [...serviceKit, ...own("core-config", "journal-file")],
-  "services/failover-actuator": [...serviceKit, ...own("core-failover", "core-vm")],
+  "services/failover-actuator": [...serviceKit, ...own("core-failover", "core-vm", "queries")],
   "services/journal": [
     ...own("console-server", "contracts", "journal-file", "notify", "queries", "runtime"),
     "fastify",

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type Action, DEFINITION_FILE, isForced } from "@quorate/queries";
+import { type Action, DEFINITION_FILE, isForced } from "./actions/actions.ts";
 import { type ConsoleRole, type Issuer, ISSUER_VARIABLE, QuorateError } from "@quorate/contracts";
 
 /** The limit on concurrent commands of each role, so that none waits for another's. Each is a process of about 60 MB. */

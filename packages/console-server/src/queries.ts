@@ -1,6 +1,4 @@
 import {
-  type Action,
-  type ActionPreview,
   askVersions,
   downNode,
   type Drill,
@@ -26,7 +24,6 @@ import {
   type NodeDirs,
   openScreen,
   planWithout,
-  previewOf,
   readVersions,
   type RemoteScreen,
   runningConfiguration,
@@ -43,8 +40,17 @@ import {
   whyJson,
   whyOf,
 } from "@quorate/queries";
-import { type NodeId, QuorateError } from "@quorate/contracts";
+import { type Action, isVmAction } from "./actions/actions.ts";
+import {
+  type NodeId,
+  QuorateError,
+  type ActionPreview,
+  type PlanSentences,
+  type VmCommand,
+} from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
+import { previewOf } from "./actions/previews.ts";
+import { vmPreview } from "./actions/vm-previews.ts";
 import type { ClusterPoller } from "./poller.ts";
 import { sharedAnswer } from "./shared-answer.ts";
 
@@ -52,6 +58,8 @@ import { sharedAnswer } from "./shared-answer.ts";
 const WHY_ROWS_LIMIT = 3000;
 const VERSIONS_LIMIT = 100;
 const DRILLS_LIMIT = 20;
+/** A dry run reads the records and the VMs from the master, each with a shorter limit. */
+const DRY_RUN_LIMIT_MS = 10_000;
 /** Every host reads all its domains for this list, so more open pages must not mean more requests. */
 const UNMANAGED_KEEP_MS = 10_000;
 /** One answer takes many plans of the master. */
@@ -86,6 +94,10 @@ export class Queries {
   /** Predicts what an action would do, from the current state. */
   async preview(action: Action): Promise<ActionPreview> {
     const { status, machines } = await this.#poller.poll();
+    if (isVmAction(action)) {
+      const names = machines?.machines.map(({ vm }) => vm) ?? [];
+      return vmPreview(action, names, (command) => this.#dryRun(command));
+    }
     const isPlanned = action.action === "node.drain" && machines !== null;
     const plan = isPlanned ? await this.plan([`node ${action.node} down`]).catch(() => null) : null;
     return previewOf(action, { status, machines, plan });
@@ -176,6 +188,14 @@ export class Queries {
     if (text !== null) return text;
     const hint = "See: quorate config log";
     throw new QuorateError("NOTHING_KNOWN", `This node has no version ${digest} any more.`, hint);
+  }
+
+  async #dryRun(command: VmCommand): Promise<PlanSentences> {
+    const bus = await this.#bus();
+    const request = { command, isDryRun: true };
+    return unlessVmsOff(bus, bus.nodeId, () =>
+      bus.request("failover-actuator", "machine-command", bus.nodeId, request, DRY_RUN_LIMIT_MS),
+    );
   }
 
   #nodes(): NodeId[] {

@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/contracts";
-import { ActionSchema, commandLineOf } from "@quorate/queries";
+import { ActionSchema, commandLineOf } from "./actions/actions.ts";
 import type { FastifyError, FastifyReply, FastifyRequest } from "fastify";
 import { LoginFailed } from "./errors.ts";
 import { knownCaller } from "./guards.ts";

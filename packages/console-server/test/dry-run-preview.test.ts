@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { dryRunPreview } from "../src/dry-run-preview.ts";
+import { dryRunPreview } from "../src/actions/dry-run-preview.ts";
 
 describe("the preview of an adoption", () => {
   it.each([

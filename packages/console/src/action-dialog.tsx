@@ -1,5 +1,6 @@
+import type { ActionPreview } from "@quorate/contracts";
 import type { HostNames } from "@quorate/contracts/host-names";
-import type { ActionPreview, Status } from "@quorate/queries";
+import type { Status } from "@quorate/queries";
 import { signal, useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { ActionForm } from "./action-form.tsx";

@@ -109,12 +109,12 @@ export function failoverAfterDefinition(
   return before.failoverEnded === true ? { failoverEnded: undefined } : {};
 }
 
-export interface VmCommand {
+interface EntryChange {
   readonly by: Issuer | null;
   readonly settings: Partial<VmSettings>;
 }
 
-export interface VmCreation extends VmCommand {
+export interface VmCreation extends EntryChange {
   readonly settings: VmSettings;
   readonly node: NodeId;
   readonly replaces: readonly VmId[];
@@ -125,7 +125,7 @@ export interface VmCreation extends VmCommand {
 export function afterCommand(
   stored: StoredRecord | undefined,
   before: DesiredVm | undefined,
-  command: VmCommand,
+  command: EntryChange,
 ): DesiredVm {
   const current = before === undefined ? stored : withDesired(stored, before);
   if (current === undefined) throw new Error("a command for a VM that has no record");

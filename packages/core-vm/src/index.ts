@@ -159,6 +159,40 @@ export {
   verificationOf,
   whyNotComparable,
 } from "./verification/pair.ts";
+export { changedMeanwhile, type DefineRequest, planDefine } from "./commands/define.ts";
+export { planForget } from "./commands/forget.ts";
+export { planMove, refuseMoveOrder, refuseWithoutHost, runsOn } from "./commands/move.ts";
+export {
+  type CommandPlan,
+  type ConfiguredVm,
+  entryWith,
+  NOT_CONFIGURED,
+  refuseUnlessStoppedWhileHeld,
+} from "./commands/plan.ts";
+export { planPolicy, type Policies, policiesText } from "./commands/policy.ts";
+export { planRename, vmToRename } from "./commands/rename.ts";
+export { planRestart, type RestartOrder, restartingHost } from "./commands/restart.ts";
+export { planStart, type StartRequest, startSentences } from "./commands/start.ts";
+export { type ClusterStatus, NO_STATUS, type VmStatus } from "./commands/status.ts";
+export { planStop } from "./commands/stop.ts";
+export {
+  type ComparedVm,
+  type Comparisons,
+  refuseUnmanagedElsewhere,
+  releasedError,
+} from "./commands/taken.ts";
+export {
+  basisIn,
+  type CommandView,
+  commandView,
+  findManaged,
+  isInView,
+  isShuttingDown,
+  needsReplica,
+  requireManaged,
+  unknownVm,
+  type VmBasis,
+} from "./commands/view.ts";
 export { endsHold, refuseHeld, refuseToHold } from "./commands/hold.ts";
 export {
   dependenciesAfterRelease,

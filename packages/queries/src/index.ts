@@ -1,15 +1,4 @@
-export { type ActionPreview, ActionPreviewSchema, offWarning, previewOf } from "./action-previews.ts";
-export {
-  type Action,
-  ActionSchema,
-  commandLineOf,
-  commandsOf,
-  DEFINITION_FILE,
-  dryRunArguments,
-  isPlanned,
-  type PlannedAction,
-  isForced,
-} from "./actions.ts";
+export { offWarning } from "./off-warning.ts";
 export { ASK_LIMIT_MS, openBus } from "./bus-client.ts";
 export {
   configurationOf,
@@ -62,7 +51,14 @@ export {
   sizeText,
 } from "./vm/copy-texts.ts";
 export { fetchVmDetails, type VmDetails, VmDetailsSchema } from "./vm/details.ts";
-export { type GroupLine, groupLines, isGroupMet, type ListedGroup, ListedGroupSchema } from "./vm/groups.ts";
+export {
+  type GroupLine,
+  GroupLineSchema,
+  groupLines,
+  isGroupMet,
+  type ListedGroup,
+  ListedGroupSchema,
+} from "./vm/groups.ts";
 export { fetchVmHistory, type VmHistory, VmHistorySchema } from "./vm/history.ts";
 export { type DevicesAnswer, fetchDevices } from "./vm/devices.ts";
 export {
@@ -170,3 +166,13 @@ export { openScreen, type RemoteScreen } from "./vm/screen.ts";
 export { fetchUnmanagedVms, type UnmanagedVms, UnmanagedVmsSchema } from "./vm/unmanaged.ts";
 export { type LeaseLapses, LeaseLapsesSchema, isNetworkLapse, readLeaseLapses } from "./lease-lapses.ts";
 export { stopNotes } from "./vm/stops.ts";
+export {
+  isActive,
+  isOnOlderHost,
+  isReady,
+  placementOf,
+  restartProgress,
+  shutdownLimitNotes,
+} from "./vm/activity.ts";
+export { moveObstacles } from "./vm/move-obstacles.ts";
+export { type EditedRules, editRules, type RulesEdit, rulesRefusal } from "./edit-rules.ts";

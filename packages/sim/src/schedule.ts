@@ -36,7 +36,14 @@ export type TrapPoint = { effect: string; side: "before" | "after"; skip: number
  * the VM's own `relocate_after` to 0, to one and a half times the cluster's, or back to that.
  */
 export type VmCommand =
-  "start" | "stop" | "forget" | "define" | "hold" | "end-hold" | `wait-${"none" | "long" | "default"}`;
+  | "start"
+  | "stop"
+  | "forget"
+  | "define"
+  | "rename"
+  | "hold"
+  | "end-hold"
+  | `wait-${"none" | "long" | "default"}`;
 
 /** What another program, such as virsh, does to a domain. Only an unmanaged one can be migrated. */
 export type ToolAction = "start" | "shutdown" | "destroy" | "save" | "revert" | "migrate" | "undefine" | Edit;

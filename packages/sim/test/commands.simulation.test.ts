@@ -13,6 +13,11 @@ describe("commands through the cluster's records", () => {
     },
   );
 
+  it("renames the VMs of a host that is cut off", async () => {
+    const { faults } = await runSeed({ seed: 1, generator: "commands-rename" });
+    expect(faults["vm-rename-committed"]).toBeGreaterThan(0);
+  });
+
   it.each(mixedVersions.map(({ name }) => name))(
     "%s: an older host undoes no command, and its VMs fail over",
     async (generator) => {

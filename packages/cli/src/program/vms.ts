@@ -2,7 +2,7 @@ import { MIGRATION_BANDWIDTH_MAXIMUM, PRIO_MAXIMUM } from "@quorate/contracts";
 import { type Command, Option } from "commander";
 import { wholeNumber } from "../argument-types.ts";
 import { withDialogue } from "../commands/replication/dialogue.ts";
-import { forgetVm } from "../commands/rules/forget.ts";
+import { forgetVm } from "../commands/vm/forget.ts";
 import { discoverVms, discoverWithoutNode } from "../commands/vm/discover.ts";
 import { planUnmanaged } from "../commands/vm/plan-unmanaged.ts";
 import { adoptVms } from "../commands/vm/adopt.ts";

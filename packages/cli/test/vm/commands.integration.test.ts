@@ -9,6 +9,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished }
 import { DOMAINS, HUGE_DOMAIN, RUNNING_DOMAINS } from "./domain-fixture.ts";
 import { confirmOff } from "../../src/commands/node/confirm-off.ts";
 import { LocalBus } from "./local-bus.ts";
+import { serveCommands } from "./serve-commands.ts";
 import {
   copy,
   known,
@@ -31,15 +32,14 @@ describe("the VM commands", () => {
   let saved: string | null = null;
   let configText = CLUSTER_CONF;
   const requests: object[] = [];
-  const moveRequests: string[] = [];
 
   async function serve(node: number): Promise<Bus> {
     const bus = await local.connect(node);
     buses.push(bus);
     bus.serve("failover-actuator", "machines", () => own);
-    bus.serve("failover-actuator", "machine-wish", (body) => {
-      requests.push({ node, ...body });
-      return {};
+    serveCommands(bus, (command, { by }) => {
+      requests.push({ node, ...command, by });
+      return { node: 2 };
     });
     return bus;
   }
@@ -92,10 +92,6 @@ describe("the VM commands", () => {
         left: [{ vm: "db", reason: { code: "VM_NO_ROOM" as const, message: WAITS } }],
       };
     });
-    bus.serve("failover-actuator", "machine-move", ({ vm }) => {
-      moveRequests.push(vm);
-      return { term: 1 };
-    });
     bus.serve("failover-actuator", "machine-discover", () => ({
       domains: [...DOMAINS, HUGE_DOMAIN, ...RUNNING_DOMAINS].map((domain) =>
         domain.name === saved ? { ...domain, hasSavedState: true, problem: "It has a saved state." } : domain,
@@ -119,7 +115,6 @@ describe("the VM commands", () => {
   });
   afterAll(() => local.remove());
   beforeEach(() => {
-    moveRequests.length = 0;
     leader = 4;
     own = known();
     requests.length = 0;
@@ -181,7 +176,9 @@ instance     on node 2, running
     own = { ...own, reports: own.reports.map((each) => ({ ...each, copies: [] })), table: [] };
     for (const each of own.reports.flatMap(({ records }) => records))
       Object.assign(each, { wanted: "stopped", released: { to: null } });
-    expect((await quorate("vm", "forget", "web")).out).toContain("The current copy is on node 2");
+    expect(JSON.parse((await quorate("vm", "forget", "web", "--json")).out).replication.copies).toHaveLength(
+      2,
+    );
   });
 
   it("send the desired state to this node, for stopped VMs too", async () => {
@@ -190,8 +187,8 @@ instance     on node 2, running
       "web on node 2 has the priority 7.\n",
     );
     expect(requests).toMatchObject([
-      { node: 4, vm: "old", wanted: "running", prio: null },
-      { node: 4, vm: "web", wanted: null, prio: 7, by: { user: person() } },
+      { node: 4, kind: "start", vms: ["old"] },
+      { node: 4, kind: "policy", vm: "web", prio: 7, by: { user: person() } },
     ]);
     expect(requests.at(-1)).toMatchObject({
       by: { command: expect.stringMatching(/^quorate vm policy.* 7/) },
@@ -209,7 +206,7 @@ instance     on node 2, running
     own = known({ reports: [report(2, [{ ...record("web"), relocateAfterMs: 0 }], ["web"])] });
     await policy("default");
     expect(requests).toMatchObject(
-      [30_000, 90_000, 2500, 0, null].map((relocateAfterMs) => ({ vm: "web", prio: null, relocateAfterMs })),
+      [30_000, 90_000, 2500, 0, null].map((relocateAfterMs) => ({ vm: "web", relocateAfterMs })),
     );
   });
 
@@ -315,12 +312,6 @@ db: stays there, and cannot be reached. The disk of db is on node 2 only.
   it("do not say that a VM stays on a host that is lost", async () => {
     own = { ...known({ silent: [2] }), refusedMoves: [{ vm: "web", to: 4, why: "its host is gone" }] };
     expect((await quorate("vm", "move", "web", "4")).errors).toContain("web is not moved to node 4");
-  });
-
-  it.for(["old", "db"])("refuse to move %s, which runs on no host, without asking the master", async (vm) => {
-    const { out } = await quorate("vm", "move", vm, "2", "--json");
-    expect(JSON.parse(out)).toMatchObject({ error: { code: "MIGRATION_REFUSED" } });
-    expect(moveRequests).toEqual([]);
   });
 
   it("pass on the node's refusal of a definition", async () => {

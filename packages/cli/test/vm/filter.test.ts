@@ -8,6 +8,7 @@ import {
   fetchNamedVms,
   groupLines,
   groupWarnings,
+  isReady,
   type KnownVms,
   linesOf,
   type VmKnowledge,
@@ -15,7 +16,6 @@ import {
 } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import { describe, expect, it } from "vitest";
-import { startStopText } from "../../src/commands/vm/start-stop-text.ts";
 import { lineOf } from "../../src/commands/vm/vms.ts";
 
 const NODES = [1, 2, 3, 4];
@@ -77,11 +77,16 @@ function ask(bench: MasterBench, filter?: VmFilter, readers = readersOf(bench)):
 function shown(known: VmKnowledge, vm: string) {
   const { own, master } = known;
   const lines = linesOf(known);
+  const line = lines.find((each) => each.vm === vm);
   return {
-    line: lines.find((each) => each.vm === vm),
+    line,
     instances: new VmStates(own, master).instancesOf(vm, own.reports),
     groups: groupLines(own.groups).filter(({ members }) => members.includes(vm)),
-    start: startStopText(known, [{ vm, node: 1 }], { wanted: "running", isSingle: true }),
+    after: lines.flatMap((each) =>
+      line?.rules?.after?.includes(each.vm)
+        ? { awaited: each.vm, wanted: each.wanted, isReady: isReady(each) }
+        : [],
+    ),
     move: NODES.map((to) => groupWarnings(own.groups, lines, vm, to)),
     entry: own.table.find((each) => each.vm === vm),
     forgotten: own.forgotten?.find((each) => each.vm === vm),
@@ -102,7 +107,7 @@ describe("the answer about some VMs", () => {
     const cases = [
       "breaks an apart group",
       "breaks a together group",
-      "(after)",
+      '"awaited":',
       "only by stopping",
       "not enough memory",
       '"diskInUse":true',

@@ -13,6 +13,7 @@ import { vmNameIn } from "../../src/commands/vm/replacement-warning.ts";
 import { runProgram } from "../run-program.ts";
 import { quorum } from "../status-fixture.ts";
 import { LocalBus } from "./local-bus.ts";
+import { serveCommands } from "./serve-commands.ts";
 
 const unconfirmed = () => new QuorateError("REQUEST_TIMEOUT", "No quorum confirmed it in time.", "");
 const noQuorum = () => new QuorateError("NOT_QUORATE", "Nothing was changed.", "");
@@ -113,34 +114,15 @@ describe("vm define", () => {
   });
 });
 
-describe("vm stop of several VMs", () => {
-  it("says which it has stopped, which it has not tried, and that one is unknown", async () => {
-    let attempts = 0;
-    bus.serve("failover-actuator", "machine-wish", ({ vm }) => {
-      if (vm !== "b") return {};
-      attempts += 1;
-      throw attempts === 1 ? unconfirmed() : noQuorum();
-    });
-    const { json } = await quorate("vm", "stop", "a", "b", "c");
-    expect(json.error.code).toBe("REQUEST_TIMEOUT");
-    expect(json.error.message.split("\n")).toEqual([
-      mentioning("at b", "NOT_QUORATE"),
-      mentioning("in effect for c"),
-      mentioning("done to a"),
-    ]);
+it("vm stop of several VMs is one request, whose outcome stays unknown if only its repetition is refused", async () => {
+  const commands: object[] = [];
+  serveCommands(bus, (command) => {
+    commands.push(command);
+    throw commands.length === 1 ? unconfirmed() : noQuorum();
   });
-});
-
-it("a command for several VMs exits as refused only if the first one is", async () => {
-  bus.serve("failover-actuator", "machine-wish", ({ vm }) => {
-    if (vm === "b") throw new QuorateError("UNSAFE", "No.", "");
-    return {};
-  });
-  expect((await quorate("vm", "start", "b", "c")).code).toBe(EXIT_CODES.unsafeWithoutForce);
-  expect(await quorate("vm", "start", "a", "b")).toMatchObject({
-    code: EXIT_CODES.error,
-    json: { error: { code: "PARTLY_DONE" } },
-  });
+  const { json } = await quorate("vm", "stop", "a", "b", "c");
+  expect(json.error).toMatchObject({ code: "REQUEST_TIMEOUT", message: mentioning("NOT_QUORATE") });
+  expect(commands).toMatchObject([{ kind: "stop", vms: ["c", "b", "a"] }, { kind: "stop" }]);
 });
 
 describe("restore", () => {
@@ -225,7 +207,7 @@ describe("restore", () => {
 it("vm forget succeeds if the request without an answer has forgotten the VM", async () => {
   let isForgotten = false;
   silent = [4];
-  bus.serve("failover-actuator", "machine-wish", () => {
+  serveCommands(bus, () => {
     if (isForgotten) throw new QuorateError("MACHINE_UNKNOWN", "Quorate manages no VM a.", "");
     isForgotten = true;
     throw unconfirmed();

@@ -8,6 +8,7 @@ import { beforeAll, beforeEach, expect, it } from "vitest";
 import { runProgram } from "../run-program.ts";
 import { quorum } from "../status-fixture.ts";
 import { LocalBus } from "./local-bus.ts";
+import { serveCommands } from "./serve-commands.ts";
 
 const withoutVersion = (text: string) => text.replace(/^\s*config_version.*\n/m, "");
 const START = `${withoutVersion(CLUSTER_CONF)}machines {\nvm {\nname: web\n# Ask Anna first.\nmax_restarts: 5\n}\n}\n`;
@@ -57,10 +58,9 @@ beforeAll(async () => {
     });
     return { ref: ref() };
   });
-  bus.serve("failover-actuator", "machine-wish", (request) => {
+  serveCommands(bus, (command) => {
     beforeRecord();
-    behave("record", () => (prio = request.prio));
-    return {};
+    behave("record", () => (prio = command.kind === "policy" ? (command.prio ?? null) : null));
   });
   await bus.barrier();
   return () => node.remove();

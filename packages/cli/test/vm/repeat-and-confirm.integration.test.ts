@@ -3,10 +3,11 @@ import { revisionDigest } from "@quorate/corosync-conf";
 import { known } from "@quorate/queries/test/vm-fixture";
 import { CLUSTER_CONF, mentioning } from "@quorate/testing";
 import { beforeAll, beforeEach, expect, it } from "vitest";
-import { forgetVm } from "../../src/commands/rules/forget.ts";
+import { forgetVm } from "../../src/commands/vm/forget.ts";
 import { runProgram } from "../run-program.ts";
 import { quorum } from "../status-fixture.ts";
 import { LocalBus } from "./local-bus.ts";
+import { serveCommands, vmsOf } from "./serve-commands.ts";
 
 const node = new LocalBus();
 const quorate = (...args: string[]) => runProgram(...args, ...node.where);
@@ -29,8 +30,9 @@ beforeAll(async () => {
   for (const bus of [here, master]) {
     bus.serve("failover-actuator", "machines", () => known());
     bus.serve("failover-actuator", "machine-discover", () => ({ domains: [], processor: "EPYC" }));
-    bus.serve("failover-actuator", "machine-wish", ({ vm }) => {
-      commands.push(vm);
+    serveCommands(bus, (command) => {
+      if (command.kind === "move") return { outcome: ["web runs on node 2 already."] };
+      commands.push(`${command.kind} ${vmsOf(command).join()}`);
       return {};
     });
     await bus.barrier();
@@ -60,9 +62,9 @@ it("vm forget asks before it shuts a VM down, but not for one that is off, and n
   const decline = (plan: string) => Promise.reject(new Error(plan));
   const paths = { runDir: node.where[1] ?? "" };
   const wait = { limitMs: 1000, progress: () => {} };
-  await expect(forgetVm(paths, "web", wait, decline)).rejects.toThrow(mentioning("quorate vm release web"));
+  await expect(forgetVm(paths, "web", wait, decline)).rejects.toThrow(mentioning("The plan to forget it."));
   expect(commands).toEqual([]);
   await forgetVm(paths, "old", wait, decline);
   await quorate("vm", "forget", "web", "--timeout", "1ms");
-  expect(commands).toEqual(["old", "web"]);
+  expect(commands).toEqual(["forget old", "stop web"]);
 });

@@ -1,5 +1,5 @@
 /** What `vm restart`, `--wait` and `vm uri` do when the cluster refuses, is slow, or gets other commands. */
-import { EXIT_CODES, type ForcedStop, QuorateError, VM_FEATURES, type VmRecord } from "@quorate/contracts";
+import { EXIT_CODES, type ForcedStop, QuorateError, type VmCommand, type VmRecord } from "@quorate/contracts";
 import { revisionDigest } from "@quorate/corosync-conf";
 import type { KnownVms } from "@quorate/queries";
 import { GIVEN, known, record, report } from "@quorate/queries/test/vm-fixture";
@@ -8,8 +8,16 @@ import { beforeEach, expect, it } from "vitest";
 import { runProgram } from "../run-program.ts";
 import { quorum } from "../status-fixture.ts";
 import { LocalBus } from "./local-bus.ts";
+import { serveCommands, vmsOf } from "./serve-commands.ts";
+
+const WANTED: Partial<Record<string, VmRecord["wanted"]>> = {
+  start: "running",
+  stop: "stopped",
+  forget: "undefined",
+};
 
 let node: LocalBus;
+let commands: VmCommand[];
 let wanted: Map<string, VmRecord["wanted"]>;
 /** The commands that were stored, such as "a stopped". */
 let stored: string[];
@@ -19,7 +27,6 @@ let slow: string | null;
 let extra: Partial<KnownVms>;
 let afterAnswer: () => void;
 let forcedOff: ForcedStop[];
-let features: string[];
 
 beforeEach(async () => {
   node = new LocalBus();
@@ -27,7 +34,7 @@ beforeEach(async () => {
   const bus = await node.connect(4);
   wanted = new Map(Object.entries({ a: "running", b: "running", off: "stopped" } as const));
   [stored, refused, slow, extra, afterAnswer] = [[], null, null, {}, () => undefined];
-  [forcedOff, features] = [[], [...VM_FEATURES]];
+  [forcedOff, commands] = [[], []];
   bus.serve("failover-actuator", "machines", () => {
     const running = [...wanted.keys()].filter((vm) => wanted.get(vm) === "running" || vm === slow);
     const records = [...wanted].map(([vm, state]) =>
@@ -40,22 +47,21 @@ beforeEach(async () => {
       isRestarted(each.vm) ? { ...each, placement: { term: 4, number: 1 } } : each,
     );
     return known({
-      reports: [{ ...own, copies, forcedOff, features }],
+      reports: [{ ...own, copies, forcedOff }],
       table: [],
       blocked: [],
       recorded: [],
       ...extra,
     });
   });
-  bus.serve("failover-actuator", "machine-restart-instance", ({ vm }) => {
-    if (vm === refused) throw new QuorateError("UNSAFE", "No room.", "");
-    stored.push(`${vm} restart`);
-    return {};
-  });
-  bus.serve("failover-actuator", "machine-wish", ({ vm, wanted: state }) => {
-    if (state !== null) wanted.set(vm, state);
-    stored.push(`${vm} ${state}`);
-    return {};
+  serveCommands(bus, (command) => {
+    commands.push(command);
+    for (const vm of vmsOf(command)) {
+      if (vm === refused) throw new QuorateError("UNSAFE", "No room.", "");
+      const state = WANTED[command.kind];
+      if (state !== undefined) wanted.set(vm, state);
+      stored.push(`${vm} ${state ?? command.kind}`);
+    }
   });
   bus.serve("failover-actuator", "machine-force-off", ({ vm, placement }) => {
     [slow, forcedOff] = [null, [{ vm, placement, message: `${vm} is being forced off.` }]];
@@ -88,13 +94,10 @@ it("restarts in the start order, and leaves a stopped VM off", async () => {
   expect(stored).toEqual(["a restart", "b restart"]);
 });
 
-it("changes nothing if one of the VMs does not run, or could not start again", async () => {
-  expect((await vm("restart", "a", "off")).error.code).toBe("MACHINE_NOT_RUNNING");
-  extra = { silent: [4] };
-  expect((await vm("restart", "a")).error.code).toBe("MACHINE_NOT_RUNNING");
-  [extra, refused] = [{}, "a"];
+it("lets the first request check all VMs, and goes no further if that is refused", async () => {
+  refused = "a";
   expect((await vm("restart", "--all")).error.code).toBe("UNSAFE");
-  expect(stored).toEqual([]);
+  expect([commands, stored]).toMatchObject([[{ vm: "a", later: ["b"] }], []]);
 });
 
 it("does not exit as if nothing was done when a later VM is refused", async () => {
@@ -102,11 +105,10 @@ it("does not exit as if nothing was done when a later VM is refused", async () =
   expect((await vm("restart", "--all")).error.code).toBe("PARTLY_DONE");
 });
 
-it("repeats an order that the master has lost, and goes no further than a VM that does not return", async () => {
+it("sends one request, and goes no further than a VM that does not return", async () => {
   slow = "a";
   expect((await vm("restart", "--all", "--timeout", "1ms")).error.message).toContain("Nothing was done to b");
-  expect(stored.length).toBeGreaterThan(1);
-  expect(new Set(stored)).toEqual(new Set(["a restart"]));
+  expect(commands).toMatchObject([{ vm: "a", repeatForMs: 1 }]);
 });
 
 it("does not take a live migration for the restart", async () => {
@@ -115,12 +117,10 @@ it("does not take a live migration for the restart", async () => {
   expect((await vm("restart", "a")).error.message).toContain("moved to node 2 instead");
 });
 
-it("keeps a stop after a timeout, and withdraws it only without --wait", async () => {
+it("keeps a stop after a timeout", async () => {
   slow = "a";
   expect((await vm("stop", "a", "--timeout", "1ms")).exit).toBe(EXIT_CODES.unreachable);
-  expect((await vm("start", "a", "--wait")).error.code).toBe("MACHINE_BUSY");
   expect(stored).toEqual(["a stopped"]);
-  expect((await runProgram("vm", "start", "a", ...node.where)).out).toMatch(/^a had not stopped yet/);
 });
 
 it.each(["stop", "restart", "forget"])(
@@ -139,25 +139,6 @@ it.each(["stop", "restart", "forget"])(
 it("does not tell of a forced stop from before the command", async () => {
   forcedOff = [{ vm: "a", placement: { term: 1, number: 1 }, message: "a is being forced off." }];
   expect(await vm("stop", "a", "--wait")).toEqual({ exit: 0, vm: "a", node: 4, wanted: "stopped" });
-});
-
-it("says beforehand that a shutdown_grace or an older host will force the guest off", async () => {
-  extra = { shutdownGraceMs: 120_000 };
-  expect((await runProgram("vm", "stop", "a", ...node.where)).out).toMatch(/a is forced off .* 2 min/);
-  [extra, features, stored] = [{}, [], []];
-  expect([(await vm("stop", "b", "--force")).error.code, stored]).toEqual(["UNSAFE", []]);
-  expect((await runProgram("vm", "stop", "b", ...node.where)).out).toMatch(
-    /older version, which forces b off/,
-  );
-});
-
-it("says that an older host or master does not withdraw a stop", async () => {
-  const start = async (name: string) => (await runProgram("vm", "start", name, ...node.where)).out;
-  [slow, features] = ["a", []];
-  await vm("stop", "a");
-  expect(await start("a")).toMatch(/older version, which cannot withdraw the shutdown of a/);
-  extra = { table: [{ vm: "b", owner: 4, placement: GIVEN, movingTo: null, isRestarting: true }] };
-  expect(await start("b")).toMatch(/The master has an older version.* restart of b/);
 });
 
 it("ends a wait that another command has overruled", async () => {

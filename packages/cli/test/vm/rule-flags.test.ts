@@ -1,9 +1,8 @@
 import { VM_RULE_LIST } from "@quorate/contracts";
 import { setVmRules } from "@quorate/corosync-conf";
-import { parseConfiguration } from "@quorate/queries";
+import { parseConfiguration, editRules } from "@quorate/queries";
 import { CLUSTER_CONF } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { editRules } from "../../src/commands/rules/change-rules.ts";
 import { keyChangesOf, type TypedRules } from "../../src/commands/rules/rule-flags.ts";
 
 const TEXT = `${CLUSTER_CONF.replaceAll(/nodeid: (\d+)/g, "$&\nname: h$1")}machines {\nvm {\nname: web\nafter: gone\n}\n}\n`;

@@ -1,22 +1,28 @@
 import { hostname } from "node:os";
 import { PassThrough } from "node:stream";
-import { commandEnded, DEFINITION_LIMIT_BYTES, EXIT_CODES, issuerOf, QuorateError } from "@quorate/contracts";
 import {
-  type Action,
+  commandEnded,
+  DEFINITION_LIMIT_BYTES,
+  EXIT_CODES,
+  issuerOf,
+  QuorateError,
   type ActionPreview,
   ActionPreviewSchema,
+} from "@quorate/contracts";
+import { failureJson } from "@quorate/queries";
+import {
+  type Action,
   ActionSchema,
   commandLineOf,
   commandsOf,
   dryRunArguments,
-  failureJson,
   isPlanned,
-} from "@quorate/queries";
+} from "../actions/actions.ts";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { FastifyPluginAsyncZod } from "fastify-type-provider-zod";
 import { z } from "zod";
 import { commandLimitOf, type CommandResult, errorCodeOf } from "../commands.ts";
-import { dryRunPreview } from "../dry-run-preview.ts";
+import { dryRunPreview } from "../actions/dry-run-preview.ts";
 import { assertMayRun, callerOf, operatorOf, requireSameOrigin, requireVmOperator } from "../guards.ts";
 import { refusal, REFUSALS, responses } from "./responses.ts";
 

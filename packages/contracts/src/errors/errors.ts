@@ -200,7 +200,7 @@ export function isOutcomeUnknown(error: unknown): error is QuorateError & { code
 
 /**
  * The code with which a command ends if it fails after it has changed something, because two exit codes promise that
- * nothing was done. It is for the command line only: an earlier version rejects PARTLY_DONE in an answer.
+ * nothing was done.
  */
 export function codeAfterChanges({ code, exitCode }: QuorateError): ErrorCode {
   return exitCode === EXIT_CODES.usage || exitCode === EXIT_CODES.unsafeWithoutForce ? "PARTLY_DONE" : code;

@@ -76,6 +76,21 @@ const successor = commandCase(
   },
 );
 
+const rename = commandCase(
+  "rename",
+  "The VMs of a host that is cut off are stopped, renamed and started under their new names. One of them is unprotected.",
+  (round) => {
+    const { host, master, other } = gather(round);
+    round.at(AT - 2, { kind: "vm-protection", vm: "vm1", protected: false });
+    round.isolate(AT, host, 9);
+    for (const [index, vm] of VMS.entries()) {
+      command(round, AT + 0.1, master, "stop", vm);
+      command(round, AT + 3 + 0.3 * index, other, "rename", vm);
+      command(round, AT + 4, master, "start", otherNameOf(vm));
+    }
+  },
+);
+
 const race = commandCase(
   "race",
   "Commands for one VM are issued on two hosts at the same moment.",
@@ -115,6 +130,7 @@ export const commandGenerators: readonly Generator[] = [
   withCommands(withVms(mixedWithWitness), "commands-witness"),
   deadOwner,
   successor,
+  rename,
   race,
   newVotes,
 ];

@@ -38,7 +38,7 @@ export function withWorkload(base: Generator): Generator {
         overtimeUs: OVERTIME_US,
         storageKinds: random.pick(STORAGES),
         relocateAfterUs: random.pick([0, 2 * tokenUs, 5 * tokenUs]),
-        actions: sorted([...faults, ...own]),
+        actions: sorted([...faults, ...own, ...renames(input)]),
       };
     },
   };
@@ -80,6 +80,25 @@ function sequences(input: GeneratorInput): FaultKind[][] {
     [tool("start", plain), tool("migrate", plain), tool("migrate", plain)],
     [tool("revert", plain), { kind: "vm-pause", vm: plain, forUs }, tool(end, plain)],
   ];
+}
+
+/** In a quarter of the runs, a VM is stopped, renamed and started. If its stop is late, the rename is refused. */
+function renames(input: GeneratorInput): FaultAction[] {
+  const { random, tokenUs, faultUs } = input;
+  if (!random.chance(0.25)) return [];
+  const vm = random.pick(VMS);
+  const steps = [
+    ["stop", vm],
+    ["rename", vm],
+    ["rename", vm],
+    ["start", otherNameOf(vm)],
+    ["start", vm],
+  ] as const;
+  let atUs = random.between(SETTLE_TOKENS * tokenUs, faultUs);
+  return steps.map(([command, name]) => {
+    atUs += drawLengthUs(random, tokenUs);
+    return { atUs, kind: "vm-command", vm: name, command, via: random.pick(ids(input)) };
+  });
 }
 
 /** Half of the runs have none. A command is repeated, because faults often make the cluster refuse it. */

@@ -19,6 +19,7 @@ import { CONFIG_STORE_GUARDS } from "./config-store.ts";
 import { STAYING } from "./relocation.ts";
 import { LOST_CACHE_GUARDS } from "./lost-cache.ts";
 import { MIGRATION_GUARDS } from "./migrations.ts";
+import { REFUSAL_GUARDS } from "./refusals.ts";
 import { REPLICATION_GUARDS } from "./replication.ts";
 import { SLOW_STEP_GUARDS } from "./slow-steps.ts";
 import { STORAGE_GUARDS } from "./storage.ts";
@@ -43,7 +44,7 @@ export const MUTATION_GROUPS = {
     ...MIGRATION_GUARDS,
   ],
   storage: [...STORAGE_GUARDS, ...FULL_DISK_GUARDS, ...SLOW_STEP_GUARDS, ...OLDER_HOST_GUARDS],
-  commands: [...COMMAND_GUARDS, ...OWNER_GUARDS, ...UNCHANGED_MESSAGE_GUARDS],
+  commands: [...COMMAND_GUARDS, ...REFUSAL_GUARDS, ...OWNER_GUARDS, ...UNCHANGED_MESSAGE_GUARDS],
   replication: [...REPLICATION_GUARDS, ...LOST_CACHE_GUARDS],
   tools: [...TOOL_GUARDS, ...TOOL_START_GUARDS, ...ATTACHED_NIC_GUARDS, ...DISK_DOUBT_GUARDS],
 } satisfies Record<string, readonly Mutation[]>;

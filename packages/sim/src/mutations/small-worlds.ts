@@ -13,6 +13,7 @@ const RECORDS_SCHEDULE = "packages/core-config/test/records-schedule.ts";
 const CASE_FILES: Record<string, string> = {
   "message-cases": "packages/core-vm/test/support/message-cases.ts",
   "record-cases": "packages/core-vm/test/support/record-cases.ts",
+  "refusal-cases": "packages/core-vm/test/support/refusal-cases.ts",
   "unmanaged-cases": "packages/core-vm/test/support/unmanaged-cases.ts",
   "tool-start-cases": "packages/core-vm/test/support/tool-start-cases.ts",
   "fence-state-cases": "packages/core-vm/test/support/fence-state-cases.ts",

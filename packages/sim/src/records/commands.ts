@@ -1,24 +1,33 @@
-/** The operator's commands for VMs, as the actuator on which they are issued carries them out. */
-import { assertNever, nullIfExpected, type DesiredVm, type VmRecord } from "@quorate/contracts";
+/** The operator's commands for VMs. The product's functions decide them, and this gathers their facts and commits. */
+import { assertNever, type DesiredVm, nullIfExpected, QuorateError, type VmRecord } from "@quorate/contracts";
 import type { WriteOutcome } from "@quorate/core-config";
 import {
-  afterCommand,
-  afterCreation,
-  definitionSerial,
-  desiredOf,
-  isGivenUp,
-  runsHandedBack,
+  basisIn,
+  type CommandView,
+  commandView,
+  type Comparisons,
   endsHold,
+  entryWith,
+  findManaged,
+  isGivenUp,
+  needsReplica,
+  NO_STATUS,
+  NOT_CONFIGURED,
+  planDefine,
+  planForget,
+  planPolicy,
+  planRename,
+  planStart,
+  planStop,
   processToHandBack,
   refuseToHandBack,
   refuseToHold,
-  undoneRelease,
+  requireManaged,
   shadowedRecords,
   type StoredRecord,
+  undoneRelease,
   type VmsLoop,
   vmsRelyingOnWatchdog,
-  waitingSuccessors,
-  withDesired,
 } from "@quorate/core-vm";
 import type { CommandChecker } from "../checkers/command-checker.ts";
 import { uuidOfName } from "../domains/texts.ts";
@@ -48,7 +57,8 @@ type Site = {
   /** Whether a process outside Quorate has the disk of this VM. */
   runsPlain(vm: string): boolean;
 };
-type Decision = { desired: DesiredVm; settings: Partial<VmRecord> };
+/** `asked` is what the operator expects of the entry. The checker goes by that, and not by the plan. */
+type Write = { desired: DesiredVm; asked: Partial<VmRecord> };
 
 export function issueCommand(
   site: Site,
@@ -65,18 +75,20 @@ export function issueCommand(
     world.log(
       () => `node ${host.id} operator ${typeof command === "string" ? command : "edit"} ${vm}: ${text}`,
     );
+    if (command === "rename") world.countFault(`vm-rename-${text}`);
     ended(text);
   };
   const attempt = () => {
-    const decision = decide(site, vm, command);
-    if (decision === null) return answer("refused");
-    const { desired, settings } = decision;
-    if (desired.record.hold !== undefined && desired.record.wanted !== "stopped") return answer("refused");
-    const sent = checker.noteSent(vm, desired.serial, settings);
-    const kind = "definition" in settings ? "definition" : "command";
-    records.commit(cache.commitOf(cache.basis, [{ desired, xml: null }], kind), (result) => {
+    const writes = unlessRefused(() => writesFor(site, vm, command)) ?? [];
+    if (writes.length === 0) return answer("refused");
+    const sent = writes.map(({ desired, asked }) =>
+      checker.noteSent(desired.record.vm, desired.serial, asked),
+    );
+    const kind = writes.some(({ asked }) => "definition" in asked) ? "definition" : "command";
+    const changes = writes.map(({ desired }) => ({ desired, xml: null }));
+    records.commit(cache.commitOf(cache.basis, changes, kind), (result) => {
       const outcome = result?.outcome ?? "unknown";
-      if (result !== null) checker.noteAnswered(sent, result.outcome, result.term);
+      if (result !== null) for (const each of sent) checker.noteAnswered(each, result.outcome, result.term);
       if (outcome === "conflict" && world.nowUs < endUs) attempt();
       else answer(outcome);
     });
@@ -84,89 +96,135 @@ export function issueCommand(
   records.read((hasFailed) => (hasFailed || !cache.exist ? answer("unreachable") : attempt()));
 }
 
-/** Returns null if the command is refused. */
-function decide(site: Site, vm: string, command: Command): Decision | null {
-  const { host, loop, records } = site;
-  const { nodes, reports, members } = loop.cluster;
-  const replica = nodes.every((node) => reports[node] !== undefined) ? [] : replicaOf(host.disk.vmReplica);
-  const { desired: entries } = records.cache;
-  const basisOf = (name: string) => {
-    const stored = loop.inventory.ofVm(name, "saved", replica);
-    const before = desiredOf(entries, name);
-    return { stored, before, current: before === undefined ? stored : withDesired(stored, before) };
-  };
-  const { stored, before, current } = basisOf(vm);
-  if (typeof command !== "string") {
-    if (current === undefined || current.record.wanted === "undefined") return null;
-    const settings = { definition: command.definition };
-    const isSame = current.record.definition === command.definition;
-    if (isSame) command.decided(command.definition, null);
-    if (isSame || command.basedOn !== definitionSerial(before)) return null;
-    const desired = afterCommand(stored, before, { by: null, settings });
-    command.decided(current.record.definition, desired.serial);
-    return { desired, settings };
-  }
-  const definition = `${vm} ${host.world.nowUs}`;
-  if (current !== undefined && (current.record.wanted !== "undefined" || command === "undo-release")) {
-    const settings =
-      command === "define" ? { definition } : unlessRefused(() => settingsFor(site, current, command));
-    return settings && { desired: afterCommand(stored, before, { by: null, settings }), settings };
-  }
-  if (command !== "define") return null;
-  // The checks of `vm define` for a name or a disk that is in use.
-  const isInView = ({ node }: StoredRecord) => members?.includes(node) !== false;
-  if (current !== undefined && current.record.released?.to !== null && isInView(current)) return null;
-  if (current !== undefined && waitingSuccessors(current, entries).length > 0) return null;
-  const other = basisOf(otherNameOf(vm));
-  if (runsHandedBack(current?.record) || runsHandedBack(other.current?.record) || site.runsPlain(vm))
-    return null;
-  if (other.stored !== undefined && shadowedRecords([other.stored], entries).length > 0) return null;
-  const user = other.current === undefined || isGivenUp(other.current.record) ? null : other.current;
-  if (user !== null && (user.record.wanted !== "undefined" || isInView(user))) return null;
-  const settings = { ...settingsOf(vm, host.world.storage), definition };
-  const replaces = user === null ? [] : [user.record.vm];
-  return {
-    desired: afterCreation(stored, before, { by: null, settings, node: host.id, replaces }),
-    settings,
-  };
-}
-
-function unlessRefused<Result>(decide: () => Result): Result | null {
+function unlessRefused<Result>(plan: () => Result): Result | null {
   try {
-    return decide();
+    return plan();
   } catch (error) {
     return nullIfExpected(error);
   }
 }
 
+/** Throws QuorateError if the command is refused. */
+function writesFor(site: Site, vm: string, command: Command): Write[] {
+  const { host, loop } = site;
+  const view = commandView(loop, needsReplica(loop.cluster) ? replicaOf(host.disk.vmReplica) : []);
+  const asking = (asked: Write["asked"], { writes }: { writes: readonly DesiredVm[] }) =>
+    writes.map((desired) => ({ desired, asked }));
+  const request = { vm, vms: [vm], by: null };
+  if (typeof command !== "string") return editWrites(view, vm, command);
+  switch (command) {
+    case "start":
+      return asking({ wanted: "running" }, planStart(view, NO_STATUS, request));
+    case "start-here":
+    case "start-by-tool": {
+      const tool = { node: host.id, isOnlyStarter: command === "start-by-tool" };
+      const asked = { wanted: "running", ...(tool.isOnlyStarter && { onlyByTool: true as const }) } as const;
+      return asking(asked, planStart(view, NO_STATUS, { ...request, tool }));
+    }
+    case "stop":
+      return asking({ wanted: "stopped" }, planStop(view, NO_STATUS, request));
+    case "forget":
+      return asking({ wanted: "undefined" }, planForget(view, NO_STATUS, NOT_CONFIGURED, request));
+    case "wait-none":
+      return asking({}, planPolicy(view, { ...request, relocateAfterMs: 0 }));
+    case "wait-long": {
+      const relocateAfterMs = Math.round((1.5 * host.world.relocateAfterUs) / 1000);
+      return asking({}, planPolicy(view, { ...request, relocateAfterMs }));
+    }
+    case "wait-default":
+      return asking({}, planPolicy(view, { ...request, relocateAfterMs: null }));
+    case "define":
+      return defineWrites(site, view, vm);
+    case "rename":
+      return renameWrites(site, view, vm);
+    case "hold":
+    case "end-hold":
+    case "release":
+    case "undo-release": {
+      const current = command === "undo-release" ? basisIn(view, vm).current : requireManaged(view, vm);
+      const asked = current === undefined ? null : settingsFor(site, current, command);
+      return asked === null ? [] : [{ desired: entryWith(view, vm, asked, null), asked }];
+    }
+    default:
+      return assertNever(command);
+  }
+}
+
+function defineWrites({ host, runsPlain }: Site, view: CommandView, vm: string): Write[] {
+  const definition = `${vm} ${host.world.nowUs}`;
+  const isNew = findManaged(view, vm) === undefined;
+  // The actuator asks libvirt and the start guard about processes outside Quorate.
+  if (isNew && runsPlain(vm)) return [];
+  const derived = { ...settingsOf(vm, host.world.storage), definition };
+  const { vm: _vm, prio: _prio, wanted: _wanted, ...ofText } = derived;
+  const facts = {
+    vm,
+    derived: ofText,
+    others: comparisons(view, vm),
+    objection: null,
+    definedFrom: undefined,
+  };
+  const desired = planDefine(view, facts, { prio: null, wanted: null, anywhere: true });
+  return [{ desired, asked: isNew ? derived : { definition } }];
+}
+
+function editWrites(view: CommandView, vm: string, edit: StoredEdit): Write[] {
+  const { definition, basedOn } = edit;
+  const { definition: before, memoryMib, vcpus, storage, storages, gated } = requireManaged(view, vm).record;
+  if (before === definition) {
+    edit.decided(definition, null);
+    return [];
+  }
+  const derived = { definition, memoryMib, vcpus, storage, storages, gated };
+  const facts = { vm, derived, others: comparisons(view, vm), objection: null, definedFrom: undefined };
+  const desired = planDefine(view, facts, { prio: null, wanted: null, basedOn });
+  edit.decided(before, desired.serial);
+  return [{ desired, asked: { definition } }];
+}
+
+/** A VM is renamed to the other name that its disk can have. */
+function renameWrites({ host }: Site, view: CommandView, vm: string): Write[] {
+  const to = otherNameOf(vm);
+  const definition = `${to} ${host.world.nowUs}`;
+  const {
+    vm: _vm,
+    prio: _prio,
+    wanted: _wanted,
+    ...derived
+  } = { ...settingsOf(to, host.world.storage), definition };
+  const facts = {
+    configured: NOT_CONFIGURED,
+    hasSectionForNewName: false,
+    isNewNameInUseHere: host.vmKernel?.instances.has(to) === true,
+    renamed: { derived, others: { ...comparisons(view, to), near: [] } },
+  };
+  return planRename(view, facts, { vm, to, by: null }).writes.map((desired) => ({
+    desired,
+    asked: desired.record.vm === to ? { wanted: "stopped", definition } : { wanted: "undefined" },
+  }));
+}
+
+/** A simulated definition clashes with exactly one VM: the one with the other name of its disk. */
+function comparisons(view: CommandView, vm: string): Comparisons {
+  const { stored, current } = basisIn(view, otherNameOf(vm));
+  const compared = (other: StoredRecord) => {
+    const clash = new QuorateError("MACHINE_EXISTS", `${other.record.vm} has the disk of ${vm}.`, "");
+    return { ...other, isUnknown: false, clash, clashIfManaged: clash };
+  };
+  return {
+    near: current === undefined || isGivenUp(current.record) ? [] : [compared(current)],
+    shadowed: shadowedRecords(stored === undefined ? [] : [stored], view.desired).map(compared),
+  };
+}
+
 function settingsFor(
   { host, loop }: Site,
   { node, record }: StoredRecord,
-  command: Exclude<Command, "define" | StoredEdit>,
+  command: "hold" | "end-hold" | "release" | "undo-release",
 ): Partial<VmRecord> | null {
   const { vm } = record;
-  const peers = {
-    nodes: loop.cluster.nodes.filter((each) => each !== host.id),
-    reports: loop.cluster.reports,
-  };
   const process = host.vmKernel?.processOf(vm) ?? null;
   switch (command) {
-    case "start":
-      return { wanted: "running", ...(loop.host.config.followsTools === true && { mayHaveBooted: true }) };
-    case "start-here":
-      return { wanted: "running", firstNode: host.id };
-    case "start-by-tool":
-      return { wanted: "running", firstNode: host.id, onlyByTool: true };
-    case "stop":
-      return { wanted: "stopped" };
-    case "forget":
-      return { wanted: "undefined" };
-    case "wait-none":
-      return { relocateAfterMs: 0 };
-    case "wait-long":
-      return { relocateAfterMs: Math.round((1.5 * host.world.relocateAfterUs) / 1000) };
-    case "wait-default":
-      return { relocateAfterMs: undefined };
     case "hold":
       refuseToHold({ node, record }, { node: host.id, replications: new Map(), isFirmwareUnsaved: false });
       return { hold: { id: uuidOf(Math.floor(host.world.nowUs)), node: host.id } };
@@ -176,7 +234,10 @@ function settingsFor(
       if (node !== host.id) return null;
       refuseToHandBack(record, {
         uuid: uuidOfName(vm),
-        peers,
+        peers: {
+          nodes: loop.cluster.nodes.filter((each) => each !== host.id),
+          reports: loop.cluster.reports,
+        },
         hasSavedState: host.disk.savedStates.has(vm),
         watchdogVms: vmsRelyingOnWatchdog(loop.host),
       });
@@ -186,7 +247,5 @@ function settingsFor(
       };
     case "undo-release":
       return undoneRelease(record, record.handedBack?.process !== process);
-    default:
-      return assertNever(command);
   }
 }

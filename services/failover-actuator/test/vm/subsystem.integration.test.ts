@@ -284,7 +284,7 @@ describe("an invalid definition or command", () => {
     await until("node 4 knows", () =>
       four.components.inventory.reports.some(({ records }) => records.length > 0),
     );
-    const ofTwo = { code: "MACHINE_EXISTS", hint: mentioning("quorate vm define FILE --node 2") };
+    const ofTwo = { code: "MACHINE_EXISTS", hint: mentioning("--node 2") };
     await expect(four.define("vm1", 2)).rejects.toMatchObject(ofTwo);
     // The UUID is compared although this node never had the other definition.
     await expect(four.define("vm2", 1)).rejects.toMatchObject({
@@ -299,7 +299,8 @@ describe("an invalid definition or command", () => {
     );
     await until("node 4 knows", () => four.components.inventory.all()[0]?.record.released !== null);
     await expect(four.define("vm1", 2)).rejects.toMatchObject(ofTwo);
-    await expect(four.define("vm1", 1)).rejects.toMatchObject({ hint: expect.stringContaining("--node 2") });
+    // A definition with the VM's UUID is the same VM's, on whichever host it is given.
+    expect(await four.define("vm1", 1)).toMatchObject({ changes: [] });
   });
 
   it("is refused while a forgotten VM of that name is still shutting down on another node", async () => {

@@ -1,5 +1,5 @@
+import { someNames } from "@quorate/contracts";
 import type { RebootPlan } from "@quorate/core-maintenance";
-import { someNames } from "../rules/rule-rows.ts";
 
 const SKIPS = {
   "not-needed": "it needs no reboot",

@@ -1,6 +1,6 @@
 /** `quorate node reboot` only plans and commits the run, and then reports on it. The master carries it out. */
 import { randomUUID } from "node:crypto";
-import { type NodeId, QuorateError, type RebootRun } from "@quorate/contracts";
+import { type NodeId, QuorateError, type RebootRun, someNames } from "@quorate/contracts";
 import {
   isOver,
   isShutdownOver,
@@ -16,7 +16,6 @@ import { confirm } from "../../prompt.ts";
 import { retryTransient } from "../../retry.ts";
 import { configurationInForce, withBus } from "../config/change.ts";
 import { linesText } from "../replication/dialogue.ts";
-import { someNames } from "../rules/rule-rows.ts";
 import { planLines } from "./reboot-plan-text.ts";
 import { cancel, follow } from "./reboot-progress.ts";
 

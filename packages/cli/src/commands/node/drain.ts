@@ -21,9 +21,9 @@ import {
   QuorateError,
   quotedForShell,
   votersOf,
+  someNames,
 } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
-import { someNames } from "../rules/rule-rows.ts";
 import { setMaintenanceUntil } from "@quorate/corosync-conf";
 import { ForcedStops, limitNotes } from "../vm/forced-stops.ts";
 import { MoveLog } from "../vm/move-log.ts";

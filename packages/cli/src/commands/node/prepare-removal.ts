@@ -1,10 +1,9 @@
 /** `quorate node prepare-removal`, which the package runs before it stops the node for good. */
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { QuorateError } from "@quorate/contracts";
+import { QuorateError, someNames } from "@quorate/contracts";
 import { linesOf, type NodeDirs, statusOf, takeSnapshot } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
-import { someNames } from "../rules/rule-rows.ts";
 import { dumpDefinition } from "../vm/dumpxml.ts";
 import { asFailure } from "../vm/outcomes.ts";
 import { drain } from "./drain.ts";

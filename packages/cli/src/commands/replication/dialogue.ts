@@ -1,11 +1,10 @@
 /** What the commands for replicated disks share: the bus, their output, and the confirmation. */
 import { setTimeout as delay } from "node:timers/promises";
-import { type NodeId, printable, QuorateError } from "@quorate/contracts";
+import { type NodeId, printable, QuorateError, stoppedAt } from "@quorate/contracts";
 import { fetchNamedVms, type NodeDirs, type VmLine, vmLines } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import type { CommandResult, Output } from "../../output.ts";
 import { confirm as confirmPlan } from "../../prompt.ts";
-import { stoppedAt } from "../vm/outcomes.ts";
 import { lineOf, withVms } from "../vm/vms.ts";
 
 /** A request may inspect the disks of two hosts, one after the other, and then wait for a quorum. */

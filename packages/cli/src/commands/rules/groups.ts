@@ -1,5 +1,5 @@
 /** `quorate group`: affinity and anti-affinity groups. */
-import { QuorateError, quotedForShell } from "@quorate/contracts";
+import { QuorateError, quotedForShell, someNames } from "@quorate/contracts";
 import { addGroup, removeGroup } from "@quorate/corosync-conf";
 import {
   brokenGroups,
@@ -16,7 +16,6 @@ import { formatTable } from "../../table.ts";
 import { configurationInForce } from "../config/change.ts";
 import { vmNamed, withVms } from "../vm/vms.ts";
 import { type ChangedRules, changeRules } from "./change-rules.ts";
-import { someNames } from "./rule-rows.ts";
 
 export async function createGroup(
   paths: NodeDirs,

@@ -4,7 +4,7 @@ import { durationText } from "@quorate/corosync-conf";
 import type { VmLine } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { formatTable } from "../../table.ts";
-import type { Policies } from "../vm/vms.ts";
+import type { Policies } from "@quorate/core-vm";
 import { ruleRows } from "./rule-rows.ts";
 
 /** A value is null where the setting has its default. */

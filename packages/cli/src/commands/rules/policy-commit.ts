@@ -1,10 +1,10 @@
 /** Commits a VM's rules to the configuration and its policies to its record: both, or neither (ADR 74). */
 import { isOutcomeUnknown, QuorateError, quotedForShell } from "@quorate/contracts";
 import { type ConfDocument, setVmRules, vmRuleTexts } from "@quorate/corosync-conf";
-import type { NodeDirs } from "@quorate/queries";
+import { type NodeDirs, type RulesEdit } from "@quorate/queries";
 import { repeatIfUnanswered, retryTransient } from "../../retry.ts";
 import type { Recorded } from "../vm/pending.ts";
-import { type ChangedRules, changeRules, type RulesEdit } from "./change-rules.ts";
+import { type ChangedRules, changeRules } from "./change-rules.ts";
 
 const POLICIES = "--prio, --move and --relocate-after";
 

@@ -1,9 +1,8 @@
 /** The edit of the configuration that the rule flags of `quorate vm policy` stand for. */
+import { editRules, type RulesEdit, type VmLine } from "@quorate/queries";
 import { isDeepStrictEqual } from "node:util";
 import { QuorateError, rulesOf } from "@quorate/contracts";
 import { setVmRules } from "@quorate/corosync-conf";
-import type { VmLine } from "@quorate/queries";
-import { editRules, type RulesEdit } from "./change-rules.ts";
 import { keyChangesOf, type RulesRequest } from "./rule-flags.ts";
 
 /** The edit returns the given document if the VM has these rules already. It throws QuorateError if they cannot hold. */

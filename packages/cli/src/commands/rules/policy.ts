@@ -1,6 +1,7 @@
 /** `quorate vm policy`: the policies in a VM's record, and its rules in the configuration. */
 import { isDeepStrictEqual } from "node:util";
 import { type HostNames, type NodeId, QuorateError, quotedForShell, rulesOf } from "@quorate/contracts";
+import { type Policies, policiesText } from "@quorate/core-vm";
 import { vmsWithSection } from "@quorate/corosync-conf";
 import {
   fetchNamedVms,
@@ -9,14 +10,18 @@ import {
   type NodeDirs,
   type VmLine,
   vmLines,
+  editRules,
+  type RulesEdit,
 } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
+import { repeatIfUnanswered } from "../../retry.ts";
 import { formatTable } from "../../table.ts";
 import { configurationInForce } from "../config/change.ts";
 import { pendingJson, pendingText, type Recorded } from "../vm/pending.ts";
-import { type Policies, policiesText, prepareCommand, vmNamed, withVms } from "../vm/vms.ts";
-import { type ChangedRules, editRules, type RulesEdit, warningLines } from "./change-rules.ts";
+import { sendCommand } from "../vm/send-command.ts";
+import { vmNamed, withVms } from "../vm/vms.ts";
+import { type ChangedRules, warningLines } from "./change-rules.ts";
 import { requireVmRules } from "./feature.ts";
 import { dryRunResult, policiesOf, policyChanges, ruleChanges } from "./policy-changes.ts";
 import { commitPolicy } from "./policy-commit.ts";
@@ -93,7 +98,10 @@ async function planPolicy(
           line,
           policies,
           differs: !isInRecord(known, vm, policies),
-          commit: prepareCommand(bus, nodeId, vm, policies),
+          commit: () =>
+            repeatIfUnanswered(
+              async () => (await sendCommand(bus, { kind: "policy", vm, ...policies })).machines[0],
+            ),
         }
       : null;
   const edit = setsRules ? rulesEdit({ vm, typed, clears, vms }, line) : null;
@@ -124,6 +132,7 @@ async function preview(bus: Bus, nodeId: NodeId, plan: Plan, hosts: HostNames): 
       "See which nodes are missing: quorate status. Then try again.",
     );
   }
+  if (record !== null) await sendCommand(bus, { kind: "policy", vm, ...record.policies }, { isDryRun: true });
   await requireVmRules(bus, nodeId, { before, after: edited.config });
   const [oldRules, newRules] = [before, edited.config].map(({ machines }) => rulesOf(machines?.rules, vm));
   const changes = [

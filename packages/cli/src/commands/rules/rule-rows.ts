@@ -5,11 +5,10 @@ import {
   VM_RULE_DEFAULTS,
   VM_RULE_LIST,
   type VmRuleField,
+  someNames,
 } from "@quorate/contracts";
 import { durationText } from "@quorate/corosync-conf";
 import type { GroupLine, VmLine } from "@quorate/queries";
-
-const NAMES_MAX = 10;
 
 /** The rows of `vm show` for a VM's rules. */
 export function ruleRows(rules: VmLine["rules"], hosts: HostNames): [string, string][] {
@@ -52,9 +51,4 @@ export function groupRows(vm: string, groups: readonly GroupLine[]): [string, st
       `${placement === "apart" ? "apart from" : "together with"} ${others}${strict ? "" : " (soft)"}`,
     ];
   });
-}
-
-export function someNames(names: readonly string[]): string {
-  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : "";
-  return `${names.slice(0, NAMES_MAX).join(", ")}${more}`;
 }

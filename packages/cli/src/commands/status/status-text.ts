@@ -1,6 +1,11 @@
 /** Formats `quorate status`: the verdict, then the problems with their remedies, then a few lines on the cluster. */
-import { someNames } from "../rules/rule-rows.ts";
-import { clusterRouteText, type HostNames, printable, type ReceivedReason } from "@quorate/contracts";
+import {
+  clusterRouteText,
+  type HostNames,
+  printable,
+  type ReceivedReason,
+  someNames,
+} from "@quorate/contracts";
 import {
   groupByCause,
   isSameStorageFault,

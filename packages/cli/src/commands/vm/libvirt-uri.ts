@@ -3,12 +3,19 @@ import { readFile } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import { readSshNames, SSH_NAMES_FILE } from "@quorate/provision";
-import { fetchNamedVms, findNode, linesOf, type NodeDirs, stateText, vmsOff } from "@quorate/queries";
+import {
+  fetchNamedVms,
+  findNode,
+  linesOf,
+  type NodeDirs,
+  stateText,
+  vmsOff,
+  isActive,
+} from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { configurationInForce } from "../config/change.ts";
 import { lineOf, withVms } from "./vms.ts";
-import { isActive } from "./wanted-state.ts";
 
 export interface UriOptions {
   /** Use no ssh if the VM runs on this host. Such a URI means another libvirt on any other computer. */

@@ -2,22 +2,28 @@ import { setTimeout as delay } from "node:timers/promises";
 import {
   ASK_LIMIT_MS,
   aboutVm,
-  groupWarnings,
-  type KnownVms,
   fetchNamedVms,
   stateText,
   stopNotes,
-  type VmLine,
   vmLines,
   type NodeDirs,
 } from "@quorate/queries";
-import { type MovePurpose, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
+import {
+  type MovePurpose,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+  nullIfExpected,
+} from "@quorate/contracts";
+import { refuseWithoutHost, runsOn } from "@quorate/core-vm";
 import { poll } from "@quorate/contracts/jobs";
 import { type Bus, issuer } from "@quorate/runtime";
-import { askToForceOff, ForcedStops, limitNotes, refuseForceOnOlderHosts } from "./forced-stops.ts";
+import { askToForceOff, ForcedStops, limitNotes } from "./forced-stops.ts";
 import { MoveLog } from "./move-log.ts";
 import type { CommandResult } from "../../output.ts";
 import { retryTransient } from "../../retry.ts";
+import { linesText } from "../replication/dialogue.ts";
+import { sendCommand } from "./send-command.ts";
 import { lineOf, nodeNamed, withVms } from "./vms.ts";
 
 /** How long the command waits while nothing happens. A migration that makes progress has no time limit. */
@@ -49,32 +55,15 @@ export async function moveVm(
   return withVms(paths, async (bus, { nodeId }) => {
     const to = await nodeNamed(bus, nodeId, wanted);
     const known = await fetchNamedVms(bus, nodeId, [name]);
-    const lines = vmLines(known.own, known.master);
-    const { vm, node: from } = lineOf(lines, name);
-    refuseWithoutHost(lineOf(lines, name), known.master);
-    // Without a master, the last reports may be out of date.
-    if (known.master !== null && runsOn(lineOf(lines, name), to))
-      return {
-        json: { vm, node: to, tookMs: 0, changed: false },
-        text: `${vm} runs on node ${to} already.\n`,
-      };
+    const { vm } = lineOf(vmLines(known.own, known.master), name);
     const began = performance.now();
-    let asked = await masterOf(bus, nodeId);
-    if (bandwidth !== undefined)
-      refuseOlder(
-        known.own,
-        [asked.node, from],
-        "knows no --bandwidth",
-        `run on node ${from}: virsh migrate-setspeed ${quotedForShell(vm)} ${bandwidth}`,
-      );
-    if (force) refuseForceOnOlderHosts(known, [lineOf(lines, name)]);
-    const order = { vm, to, bandwidthMibPerS: bandwidth, purpose, by: issuer() };
-    // The command may be repeated with --force while the guest of a move by restart is being waited for.
-    const { movingTo, stopping } = lineOf(lines, name);
-    if (movingTo !== to || stopping === undefined)
-      await bus.request("failover-actuator", "machine-move", asked.node, order, ASK_LIMIT_MS);
-    // A move that breaks a group only gets a warning, because released versions accepted it.
-    const warnings = purpose === undefined ? groupWarnings(known.own.groups, lines, vm, to) : [];
+    const command = { kind: "move", vm, to, force, bandwidthMibPerS: bandwidth, purpose } as const;
+    // The term is read first, so that a change of master during the request leads to a repetition.
+    let asked = await masterOf(bus, nodeId).catch(nullIfExpected);
+    const { outcome, notes: warnings } = await sendCommand(bus, command);
+    // Only a move that has nothing to do has an outcome at once.
+    if (outcome.length > 0)
+      return { json: { vm, node: to, tookMs: 0, changed: false }, text: linesText(outcome) };
     for (const warning of warnings) progress(`warning: ${warning}\n`);
     const log = new MoveLog(began);
     const show = `See: quorate vm show ${quotedForShell(vm)}`;
@@ -109,7 +98,7 @@ export async function moveVm(
         const message = `${vm} ${stays}is not moved to node ${to}: ${refused.why}.`;
         throw new QuorateError("MIGRATION_REFUSED", message, entry?.moveFailure?.hint ?? show);
       }
-      if (!begun && line.movingTo !== to) refuseWithoutHost(line, master);
+      if (!begun && line.movingTo !== to) refuseWithoutHost({ ...line, isUnplaced: entry?.owner === null });
       // The target of a large VM may take longer than the limit to start, and the source gives that up by itself.
       if (line.state === "migrating" || line.migration !== undefined || line.blocked !== null)
         activeMs = nowMs;
@@ -118,9 +107,9 @@ export async function moveVm(
         // A request that has not started is known only to the master that accepted it, so it is sent again to a new
         // one.
         const current = await masterOf(bus, nodeId).catch(() => asked);
-        if (current.term !== asked.term) {
+        if (current?.term !== asked?.term) {
           [asked, activeMs] = [current, nowMs];
-          await bus.request("failover-actuator", "machine-move", asked.node, order, ASK_LIMIT_MS);
+          await sendCommand(bus, command);
         } else if (nowMs - activeMs > MOVE_BEGINS_MS) {
           const message = `${vm} stays on node ${line.node ?? "?"}: the move did not start.`;
           throw new QuorateError(
@@ -146,46 +135,18 @@ export async function moveVm(
   });
 }
 
-function runsOn({ node, movingTo, state }: VmLine, host: NodeId): boolean {
-  return node === host && movingTo === null && ["running", "suspended"].includes(state);
-}
-
 /** The migration goes on while this node's processes are replaced, so the command keeps following it. */
 function fetchDuringMove(bus: Bus, nodeId: NodeId, vm: string) {
   return retryTransient(() => fetchNamedVms(bus, nodeId, [vm]), ["BUS_UNREACHABLE", "REQUEST_TIMEOUT"]);
-}
-
-/** The master neither starts nor refuses the move of a VM that has no host, so the command would wait for nothing. */
-function refuseWithoutHost({ vm, wanted, blocked }: VmLine, master: KnownVms | null): void {
-  if (master?.table.find((each) => each.vm === vm)?.owner !== null) return;
-  const message = `${vm} runs on no host, so it cannot be moved.`;
-  if (wanted === "stopped")
-    throw new QuorateError(
-      "MIGRATION_REFUSED",
-      message,
-      `Start it first: quorate vm start ${quotedForShell(vm)}`,
-    );
-  if (blocked !== null)
-    throw new QuorateError(
-      "MIGRATION_REFUSED",
-      `${message} ${blocked}`,
-      `See: quorate vm show ${quotedForShell(vm)}`,
-    );
 }
 
 /** Cancels a VM's live migration, and waits until it is known on which host the VM continues. */
 export async function cancelMove(paths: NodeDirs, name: string): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
     const known = await fetchNamedVms(bus, nodeId, [name]);
-    const { vm, node } = lineOf(vmLines(known.own, known.master), name);
+    const { vm } = lineOf(vmLines(known.own, known.master), name);
     const quotedName = quotedForShell(vm);
     const leader = (await masterOf(bus, nodeId)).node;
-    refuseOlder(
-      known.own,
-      [leader],
-      "cannot cancel a migration",
-      `run on node ${node}: virsh domjobabort ${quotedName}`,
-    );
     const { from, to } = await bus.request(
       "failover-actuator",
       "machine-cancel-move",
@@ -229,22 +190,4 @@ export async function masterOf(bus: Bus, nodeId: NodeId): Promise<{ node: NodeId
     "There is no master at present, so no VM can be moved.",
     "See: quorate status",
   );
-}
-
-/**
- * Throws QuorateError if one of the nodes lacks migration control. Its version would ignore the new field, or not
- * answer at all.
- */
-function refuseOlder(
-  { reports }: KnownVms,
-  nodes: readonly (NodeId | null)[],
-  limitation: string,
-  remedy: string,
-): void {
-  const older = reports.find(
-    ({ node, features }) => nodes.includes(node) && features?.includes("migration-control") !== true,
-  );
-  if (older === undefined) return;
-  const message = `Node ${older.node} runs an older version of Quorate, which ${limitation}.`;
-  throw new QuorateError("MIGRATION_REFUSED", message, `Upgrade it, or ${remedy}`);
 }

@@ -6,10 +6,10 @@ import {
   type ExitCode,
   isOutcomeUnknown,
   QuorateError,
+  someNames,
 } from "@quorate/contracts";
 import { failureJson } from "@quorate/queries";
 import { failureText } from "../../output.ts";
-import { someNames } from "../rules/rule-rows.ts";
 
 export interface Failed {
   readonly name: string;
@@ -55,20 +55,4 @@ export function failuresExit([first]: readonly Failed[], hasChanged: boolean): {
 export function asFailure(error: unknown): QuorateError {
   if (error instanceof QuorateError) return error;
   throw error;
-}
-
-/** The error of a command that handles `vms` in order, and ends at the first one that fails. */
-export function stoppedAt(error: QuorateError, vms: readonly string[], vm: string): QuorateError {
-  const index = vms.indexOf(vm);
-  const [before, after] = [vms.slice(0, index), vms.slice(index + 1)];
-  const message = [
-    `The command stopped at ${vm}: ${error.message}`,
-    ...(before.length === 0 ? [] : [`It stays in effect for ${before.join(", ")}.`]),
-    ...(after.length === 0 ? [] : [`Nothing was done to ${after.join(", ")}.`]),
-  ];
-  return new QuorateError(
-    before.length === 0 ? error.code : codeAfterChanges(error),
-    message.join("\n"),
-    error.hint,
-  );
 }

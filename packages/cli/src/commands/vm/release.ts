@@ -1,14 +1,20 @@
 /** `quorate vm release`: hands VMs back to the libvirt of their hosts. Repeating it completes an interrupted one. */
-import { isOutcomeUnknown, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
+import {
+  isOutcomeUnknown,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+  stoppedAt,
+  someNames,
+} from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { fetchVmKnowledge, linesOf, type NodeDirs, releasedOf, type VmLine } from "@quorate/queries";
 import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { type Dialogue, fetchLines, lineIn, REPLICATION_LIMIT_MS } from "../replication/dialogue.ts";
 import { copyLines, requestEnding } from "../replication/unreplicate.ts";
-import { someNames } from "../rules/rule-rows.ts";
 import { awayHosts } from "./away-hosts.ts";
-import { asFailure, stoppedAt } from "./outcomes.ts";
+import { asFailure } from "./outcomes.ts";
 import { protectVms } from "./protection.ts";
 import { dependencyNotes } from "./release-notes.ts";
 import { requireNamesOrAll } from "./select-vms.ts";

@@ -1,36 +1,21 @@
-/** `quorate vm restart`. The master carries it out and the wanted state stays, so no end of this process leaves a VM off. */
+/** `quorate vm restart`. The actuator and the master carry it out, so this only sends the command and follows it. */
+import { QuorateError, quotedForShell, stoppedAt } from "@quorate/contracts";
 import {
-  isSameJson,
-  type NodeId,
-  type PlacementName,
-  printable,
-  QuorateError,
-  quotedForShell,
-} from "@quorate/contracts";
-import {
-  ASK_LIMIT_MS,
-  fetchNamedVms,
-  linesOf,
+  isActive,
   type NodeDirs,
-  stateText,
+  restartProgress,
   stopNotes,
   type VmKnowledge,
   type VmLine,
 } from "@quorate/queries";
-import { type Bus, issuer } from "@quorate/runtime";
+import type { Bus } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
-import {
-  askToForceOff,
-  ForcedStops,
-  limitNotes,
-  placementOf,
-  refuseForceOnOlderHosts,
-} from "./forced-stops.ts";
-import { asFailure, stoppedAt } from "./outcomes.ts";
+import { askToForceOff, ForcedStops } from "./forced-stops.ts";
+import { asFailure } from "./outcomes.ts";
 import { requireNamesOrAll, selectVms } from "./select-vms.ts";
-import { lineOf, withVms } from "./vms.ts";
+import { outcomeText, sendCommand } from "./send-command.ts";
+import { withVms } from "./vms.ts";
 import { reachedText, untilWanted, type WaitOptions } from "./wait.ts";
-import { isActive } from "./wanted-state.ts";
 
 export async function restartVms(
   paths: NodeDirs,
@@ -39,17 +24,19 @@ export async function restartVms(
 ): Promise<CommandResult> {
   requireNamesOrAll("restart", names, all);
   return withVms(paths, async (bus, { nodeId }) => {
-    const { known, lines: selected } = await selectVms(bus, nodeId, all ? "all" : names);
-    const lines = all ? selected.filter(({ wanted }) => wanted === "running") : selected;
-    for (const line of lines) requireRunning(known, line);
-    if (wait.force === true) refuseForceOnOlderHosts(known, lines);
+    const { known, lines } = await selectVms(bus, nodeId, all ? "all" : names);
+    const vms = lines.filter(({ wanted }) => !all || wanted === "running").map(({ vm }) => vm);
     const forced = new ForcedStops(known);
-    const vms = lines.map(({ vm }) => vm);
     const machines = [];
     // One at a time, so that a bad definition or update takes down only one VM.
     for (const vm of vms) {
-      const reached = await restart(bus, nodeId, vm, wait, forced).catch(asFailure);
-      if (reached instanceof QuorateError) throw vms.length === 1 ? reached : stoppedAt(reached, vms, vm);
+      const isFirst = vm === vms[0];
+      const reached = await restart(bus, vm, isFirst ? vms.slice(1) : [], wait, forced).catch(asFailure);
+      if (reached instanceof QuorateError) {
+        // This refusal may be about any of the VMs, and names it.
+        const isRefusedAsWhole = isFirst && reached.code === "MACHINE_NOT_RUNNING";
+        throw vms.length === 1 || isRefusedAsWhole ? reached : stoppedAt(reached, vms, vm);
+      }
       wait.progress(reachedText(reached));
       machines.push({ vm, node: reached.get(vm), ...forced.json(vm) });
     }
@@ -60,81 +47,40 @@ export async function restartVms(
   });
 }
 
-async function restart(bus: Bus, nodeId: NodeId, vm: string, wait: WaitOptions, forced: ForcedStops) {
-  const before = await fetchNamedVms(bus, nodeId, [vm]);
-  const first = lineOf(linesOf(before), vm);
-  const placement = requireRunning(before, first);
-  // The master would refuse the order if the guest is being shut down with its host.
-  if (wait.force !== true || first.stopping === undefined) await order(bus, nodeId, vm, placement);
-  wait.progress(`Restarting ${printable(vm)}.\n${wait.force === true ? "" : limitNotes(before, [first])}`);
-  let wasOrdered = false;
+async function restart(bus: Bus, vm: string, later: string[], wait: WaitOptions, forced: ForcedStops) {
+  const { force, limitMs, progress } = wait;
+  const { restarted, ...answer } = await sendCommand(bus, {
+    kind: "restart",
+    vm,
+    later,
+    force,
+    repeatForMs: limitMs,
+  });
+  progress(outcomeText(answer));
   const whyNotYet = async (known: VmKnowledge, line: VmLine) => {
-    wait.progress(forced.news(known, vm));
-    if (known.master === null || !isSameJson(placementOf(known, line), placement)) return null;
-    if (wait.force === true) await askToForceOff(bus, known, line);
-    const isOrdered = known.master.table.some((each) => each.vm === vm && each.isRestarting === true);
-    wasOrdered ||= isOrdered;
-    if (
-      wasOrdered &&
-      !isOrdered &&
-      known.master.refusedMoves?.some((each) => each.vm === vm && each.isCancelled === true)
-    )
+    progress(forced.news(known, vm));
+    const stage = restarted === undefined ? "ended" : restartProgress(known, line, restarted);
+    if (stage === "unknown" || stage === "ended") return null;
+    if (force === true) await askToForceOff(bus, known, line);
+    if (stage === "withdrawn")
       throw new QuorateError(
         "MACHINE_BUSY",
         `The restart of ${vm} was withdrawn while this command waited.`,
         `See by whom: quorate why vm:${quotedForShell(vm)}`,
       );
-    // It would arrive under a new placement, as after a restart.
-    if (!isOrdered && line.movingTo !== null)
+    if (stage === "moving")
       throw new QuorateError(
         "MACHINE_BUSY",
         `${vm} is being moved to node ${line.movingTo} instead of restarted.`,
         `Afterwards, repeat: quorate vm restart ${quotedForShell(vm)}`,
       );
-    // A new master does not know of the order. Its refusal is not final, because the shutdown may have begun.
-    const refusal = isOrdered ? null : await order(bus, nodeId, vm, placement).catch(asFailure);
     if (!isActive(line)) return null;
-    return refusal instanceof QuorateError
-      ? `it still runs, and the order was not accepted again: ${refusal.message}`
-      : (stopNotes(line, line.stopping)[0] ?? "its guest has not shut down yet");
+    const otherwise =
+      stage === "lost"
+        ? "it still runs, and the order was not accepted again"
+        : "its guest has not shut down yet";
+    return stopNotes(line, line.stopping)[0] ?? otherwise;
   };
   const hint = `A restart that has begun continues. While the guest still runs, this withdraws it: quorate vm start ${quotedForShell(vm)}`;
-  return untilWanted(bus, nodeId, { vms: [vm], wanted: "running", whyNotYet, hint }, wait);
-}
-
-function requireRunning(known: VmKnowledge, line: VmLine): PlacementName {
-  const { vm, state, wanted } = line;
-  const placement = placementOf(known, line);
-  if (wanted === "running" && (state === "running" || line.stopping !== undefined) && placement !== null)
-    return placement;
-  const [why, hint] =
-    wanted === "running"
-      ? [`its state is ${stateText(state)}`, "See: quorate vm show"]
-      : ["its wanted state is stopped", "To start it: quorate vm start"];
-  throw new QuorateError(
-    "MACHINE_NOT_RUNNING",
-    `${vm} is not restarted: ${why}.`,
-    `${hint} ${quotedForShell(vm)}`,
-  );
-}
-
-async function order(bus: Bus, nodeId: NodeId, vm: string, placement: PlacementName): Promise<void> {
-  const { leader } = (await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS)).quorum;
-  if (leader === null)
-    throw new QuorateError(
-      "NOT_MASTER",
-      `${vm} is not restarted: there is no master at present.`,
-      "See: quorate status",
-    );
-  const request = { vm, placement, by: issuer() };
-  await bus
-    .request("failover-actuator", "machine-restart-instance", leader, request, ASK_LIMIT_MS)
-    .catch((error: unknown) => {
-      if (asFailure(error).code !== "BUS_UNREACHABLE") throw error;
-      throw new QuorateError(
-        "BUS_UNREACHABLE",
-        `${vm} is not restarted: the master, node ${leader}, cannot be reached or runs an older version.`,
-        "See `quorate status`. An older master needs: quorate upgrade",
-      );
-    });
+  return untilWanted(bus, bus.nodeId, { vms: [vm], wanted: "running", whyNotYet, hint }, wait);
 }

@@ -8,7 +8,6 @@ import {
   fetchNamedVms,
   fetchVmKnowledge,
   healthText,
-  keptCopiesNotes,
   lostNetwork,
   type VmLine,
   vmLines,
@@ -35,37 +34,20 @@ import {
   toleranceOf,
   unlessVmsOff,
   VmStates,
-  type DesiredState,
   groupLines,
 } from "@quorate/queries";
-import {
-  type HostNames,
-  type NodeId,
-  printable,
-  QuorateError,
-  type ReceivedReason,
-  type VmMove,
-} from "@quorate/contracts";
+import { type HostNames, type NodeId, QuorateError, type ReceivedReason } from "@quorate/contracts";
+import { policiesText } from "@quorate/core-vm";
 import { nearestWord } from "@quorate/corosync-conf";
-import { type Bus, issuer } from "@quorate/runtime";
+import type { Bus } from "@quorate/runtime";
 import { deviceRows } from "./device-rows.ts";
 import { diskRows } from "./disk-rows.ts";
 import type { CommandResult } from "../../output.ts";
-import { repeatIfUnanswered } from "../../retry.ts";
-import { relocateAfterText } from "./relocate-after.ts";
 import { configurationInForce, withBus } from "../config/change.ts";
-import { COMMAND_LIMIT_MS, pendingJson, pendingText, type Recorded } from "./pending.ts";
 import { groupRows, ruleRows } from "../rules/rule-rows.ts";
 
 /** This allows for reading every definition from libvirt. */
 export const DISCOVER_LIMIT_MS = 15_000;
-
-/** What each `--move` policy means, as the predicate of a sentence about the VM. */
-const MOVE_TEXTS: Record<VmMove, string> = {
-  live: "is live-migrated",
-  restart: "is shut down and restarted where others are live-migrated",
-  "live-or-restart": "is live-migrated, or moved by a restart if that fails",
-};
 
 /** Like `withBus`, for requests that the failover-actuator answers only while VM management is on. */
 export async function withVms<Result>(
@@ -109,10 +91,10 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
       ["memory", `${line.memoryMib} MiB`],
       ["vcpus", String(line.vcpus)],
       ["relocatable", relocatable(line)],
-      ...(line.move === undefined ? [] : [["policy", MOVE_TEXTS[line.move]] as [string, string]]),
+      ...(line.move === undefined ? [] : [["policy", policiesText({ move: line.move })] as [string, string]]),
       ...(line.relocateAfterMs === undefined
         ? []
-        : [["policy", relocateAfterText(line.relocateAfterMs)] as [string, string]]),
+        : [["policy", policiesText({ relocateAfterMs: line.relocateAfterMs })] as [string, string]]),
       ...[...line.obstacles, proofNeeded(line) ?? [], replicateNotes(line)]
         .flat()
         .map((text): [string, string] => ["", text]),
@@ -168,65 +150,6 @@ export function vmNamed(names: readonly string[], wanted: string): string {
 
 export async function nodeNamed(bus: Bus, nodeId: NodeId, wanted: string): Promise<NodeId> {
   return findNode((await configurationInForce(bus, nodeId)).config, wanted).id;
-}
-
-export interface Policies {
-  readonly prio?: number;
-  readonly move?: VmMove;
-  readonly relocateAfterMs?: number | null;
-}
-
-/** Returns the function that sends a command for a VM. On the bus, a command has the released name `machine-wish`. */
-export function prepareCommand(
-  bus: Bus,
-  nodeId: NodeId,
-  vm: string,
-  command: Policies & { wanted?: DesiredState },
-): () => Promise<Recorded> {
-  const { wanted = null, prio = null, move = null, relocateAfterMs } = command;
-  const body = { vm, wanted, prio, move, relocateAfterMs, by: issuer() };
-  const send = async (isRepeated: boolean) => {
-    try {
-      return (await bus.request("failover-actuator", "machine-wish", nodeId, body, COMMAND_LIMIT_MS))
-        .recorded;
-    } catch (error) {
-      const isGone = error instanceof QuorateError && error.code === "MACHINE_UNKNOWN";
-      // The first request has forgotten the VM.
-      if (isGone && isRepeated && wanted === "undefined") return undefined;
-      throw error;
-    }
-  };
-  return () => repeatIfUnanswered(send);
-}
-
-/** The predicate of a sentence about the VM. */
-export function policiesText({ prio, move, relocateAfterMs }: Policies): string {
-  return [
-    ...(prio === undefined ? [] : [`has the priority ${prio}`]),
-    ...(move === undefined ? [] : [MOVE_TEXTS[move]]),
-    ...(relocateAfterMs === undefined ? [] : [relocateAfterText(relocateAfterMs)]),
-  ].join(", ");
-}
-
-/** Stops managing a VM. If it may still run, as on a host that is away, its shutdown is not awaited. */
-export async function forgetRecord(paths: NodeDirs, name: string): Promise<CommandResult & { json: object }> {
-  return withVms(paths, async (bus, { nodeId }) => {
-    const known = await fetchNamedVms(bus, nodeId, [name]);
-    const line = lineOf(vmLines(known.own, known.master), name);
-    const wanted = "undefined";
-    const recorded = await prepareCommand(bus, nodeId, line.vm, { wanted })();
-    const { vm } = line;
-    const node = recorded?.node ?? line.keeper;
-    const kept = keptCopiesNotes(line);
-    const copies = kept.length === 0 ? {} : { replication: line.replication };
-    const what =
-      line.state === "stopped" ? `has forgotten ${vm}` : `will shut down ${vm} on node ${node} and forget it`;
-    const sentence = `Quorate ${what}. Its disks are kept.`;
-    return {
-      json: { vm, node, wanted, ...copies, ...pendingJson(recorded) },
-      text: `${[sentence, ...kept.map(printable)].join("\n")}\n${pendingText(recorded)}`,
-    };
-  });
 }
 
 /** Shows what would happen to the VMs after the supposed failures. It runs the real planner on the live state. */

@@ -1,17 +1,15 @@
 /** Judges from one answer whether a VM has reached the state that a command asked for. */
-import { healthText, stateText, stopNotes, type VmKnowledge, type VmLine, VmStates } from "@quorate/queries";
+import {
+  healthText,
+  stateText,
+  stopNotes,
+  type VmKnowledge,
+  type VmLine,
+  VmStates,
+  isReady,
+} from "@quorate/queries";
 
 export type Wanted = "running" | "stopped";
-
-/** Whether the VM's host reports an instance that has started and not ended. */
-export function isActive({ state }: VmLine): boolean {
-  return !["starting", "stopped", "ended", "down", "unknown"].includes(state);
-}
-
-/** Nobody can tell whether such a guest has begun to shut down. */
-export function isStopPending(line: VmLine): boolean {
-  return line.wanted === "stopped" && isActive(line);
-}
 
 /** Returns a function that says why a VM is not as wanted yet, or null if it is. */
 export function waitReasons({ own, master }: VmKnowledge, wanted: Wanted): (line: VmLine) => string | null {
@@ -37,11 +35,6 @@ export function waitReasons({ own, master }: VmKnowledge, wanted: Wanted): (line
       line.blocked ?? stopNotes(line, line.stopping)[0] ?? line.troubles[0] ?? progressText(line, wanted)
     );
   };
-}
-
-export function isReady({ state, health, rules }: VmLine): boolean {
-  if (state !== "running" && state !== "migrating") return false;
-  return health === undefined ? rules?.probe === undefined : health.state === "ready";
 }
 
 function progressText(line: VmLine, wanted: Wanted): string {

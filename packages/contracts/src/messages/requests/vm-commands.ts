@@ -11,6 +11,7 @@ import {
   VmMoveSchema,
   VmRecordSchema,
 } from "../../vm/record.ts";
+import { PlanSentencesSchema, VmCommandSchema } from "../../vm/command.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
 import { MigrationBandwidthSchema } from "../../vm/migration.ts";
 import { MovePurposeSchema } from "../../vm/balancing.ts";
@@ -33,6 +34,19 @@ const DefinitionChangeSchema = z.enum(["new", "definition", "prio", "wanted", "a
 export type DefinitionChange = z.infer<typeof DefinitionChangeSchema>;
 
 export const VM_COMMANDS = {
+  /** Decides a command and carries it out. With `isDryRun`, it answers or fails in the same way, and changes nothing. */
+  "machine-command": verb(() => ({
+    request: z.object({ command: VmCommandSchema, isDryRun: z.boolean(), by: OptionalIssuerSchema }),
+    answer: answer({
+      ...PlanSentencesSchema.shape,
+      /** The VMs for which a quorum has stored the command. `isDone` is false until `node` has confirmed it. */
+      machines: z.array(z.object({ vm: VmIdSchema, node: NodeIdSchema, isDone: z.boolean() })),
+      /** The parts of the configuration that change with the VM. */
+      updated: z.array(z.enum(["groups", "rules"])),
+      /** For a restart, the placement of the instance that ends. */
+      restarted: PlacementNameSchema.optional(),
+    }),
+  })),
   /** Makes a VM managed on this node, or changes its definition. */
   "machine-define": verb(() => ({
     request: z.object({
@@ -91,8 +105,8 @@ export const VM_COMMANDS = {
     }),
   })),
   /**
-   * Changes a VM's desired state (`wanted`) or policies. The state "undefined" ends its management and keeps its
-   * disks.
+   * The form in which 1.1.0 sends a start, stop, forget or policy. The state "undefined" ends the VM's management and
+   * keeps its disks.
    */
   "machine-wish": verb(() => ({
     request: z.object({
@@ -207,7 +221,7 @@ export const VM_COMMANDS = {
       mayGo: z.boolean(),
     }),
   })),
-  /** Renames a stopped VM. `isRepeated` means that an earlier request has already done so. */
+  /** The form in which 1.1.0 sends a rename. `isRepeated` means that an earlier request has already done so. */
   "machine-rename": verb(() => ({
     request: z.object({ vm: VmIdSchema, to: VmIdSchema, by: OptionalIssuerSchema }),
     answer: answer({ recorded: RecordedCommandSchema, isRepeated: z.boolean() }),

@@ -7,13 +7,11 @@ import {
   switchedBy,
   type VmId,
 } from "@quorate/contracts";
-import { afterCommand, type StoredRecord } from "@quorate/core-vm";
+import { afterCommand, type StoredRecord, unknownVm, isShuttingDown } from "@quorate/core-vm";
 import { withOtherImages } from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { type Definitions, type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
-import { isShuttingDown } from "./cluster-define.ts";
-import { unknownVm } from "./desired-state.ts";
 import {
   type BasisDeps,
   basisOf,
@@ -45,7 +43,7 @@ export async function chooseImages(deps: ChoiceDeps, { vm, images, by }: Choice)
     const { stored, desired: before, current } = basisOf(deps, vm, replica);
     if (current === undefined || current.record.wanted === "undefined") throw unknownVm(vm);
     const switched = switchedBy(current.record, images);
-    if (isShuttingDown(deps, current)) {
+    if (isShuttingDown(deps.vmLoop.cluster, current)) {
       const message = `${vm} is still on node ${current.node}, which follows its disks. Nothing was changed.`;
       throw new QuorateError("MACHINE_BUSY", message, `See: quorate vm show ${quotedForShell(vm)}`);
     }

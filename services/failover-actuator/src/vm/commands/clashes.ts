@@ -1,12 +1,20 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { newestRecordOf, type NodeId, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { type Inventory, isGivenUp, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
+import {
+  type Inventory,
+  isGivenUp,
+  type StoredRecord,
+  type VmsLoop,
+  type ComparedVm,
+  type Comparisons,
+  isInView,
+  refuseUnmanagedElsewhere,
+} from "@quorate/core-vm";
 import { type VmDefinition, vmNumber } from "@quorate/host";
-import { refuseBlanksTooEarly } from "../compat/blank-names.ts";
 import { diskOfBoth, type Writer } from "./disk-clash.ts";
-import { type OtherVm, type OtherVmsDeps, readOtherVms, vmsNear } from "./other-vms.ts";
-import { isInView, type ViewDeps } from "./record-command.ts";
+import { type OtherVm, type OtherVms, type OtherVmsDeps, readOtherVms, vmsNear } from "./other-vms.ts";
+import type { ViewDeps } from "./record-command.ts";
 
 /** How many times to poll for the record to reach the disk. That takes two tokens at most. */
 const DISK_POLLS = 40;
@@ -38,8 +46,8 @@ export async function refuseClash(
   replica: readonly StoredRecord[],
 ): Promise<VmRecord | null> {
   const vm = parsed.name;
-  refuseUnmanaged(deps, vm);
   const { node } = deps.vmLoop.host.config;
+  refuseUnmanagedElsewhere({ node, reports: deps.inventory.reports }, vm);
   const same = deps.inventory.find(vm, replica);
   const after = same === undefined || same.node === node ? null : requireForgotten(same);
   for (const other of vmsNear(await readOtherVms(deps, replica), parsed))
@@ -47,21 +55,35 @@ export async function refuseClash(
   return after;
 }
 
-/** Throws QuorateError if a host cannot accept the name, or another one runs an unmanaged VM under it. */
-export function refuseUnmanaged(deps: NameDeps, vm: string): void {
-  refuseBlanksTooEarly(vm, deps.vmLoop.cluster, deps.inventory);
-  const own = deps.vmLoop.host.config.node;
-  for (const { node, copies } of deps.inventory.reports) {
-    if (node === own || !copies.some((instance) => instance.vm === vm && instance.placement === null))
-      continue;
-    const message = `A VM with the name ${vm} already runs on node ${node}, and Quorate does not manage it.`;
-    const hint = `A different VM needs its own name and UUID. To manage that one, run on node ${node}: quorate vm adopt ${quotedForShell(vm)}`;
-    throw new QuorateError("MACHINE_EXISTS", message, hint);
-  }
+/** Compares a definition with the VMs that it may clash with. For a rename, `renamed` is the VM's old name. */
+export function compareWith(
+  deps: ViewDeps,
+  candidate: Writer,
+  others: OtherVms,
+  renamed?: string,
+): Comparisons {
+  const clashWith = (other: OtherVm) => {
+    try {
+      refuseCommon(deps, candidate, other);
+      return null;
+    } catch (error) {
+      if (error instanceof QuorateError) return error;
+      throw error;
+    }
+  };
+  const compared = (other: OtherVm): ComparedVm => ({
+    ...other,
+    clash: clashWith(other),
+    clashIfManaged: clashWith({ ...other, record: { ...other.record, wanted: "stopped" } }),
+  });
+  return {
+    near: vmsNear(others, candidate.parsed, renamed).map(compared),
+    shadowed: others.shadowed.filter(({ record }) => record.vm !== candidate.parsed.name).map(compared),
+  };
 }
 
 /** Throws QuorateError if the other VM has the UUID, a MAC address or a disk of the definition. */
-export function refuseCommon(deps: ViewDeps, candidate: Writer, other: OtherVm): void {
+function refuseCommon(deps: ViewDeps, candidate: Writer, other: OtherVm): void {
   for (const theirs of other.definitions) {
     if (other.record.wanted !== "undefined") {
       refuseNumber(candidate.parsed, other, theirs);
@@ -95,7 +117,7 @@ function refuseMac(parsed: VmDefinition, { node, record }: StoredRecord, other: 
 function refuseDisk(deps: ViewDeps, candidate: Writer, { node, record }: StoredRecord, other: VmDefinition) {
   const clash = diskOfBoth(candidate, { node, parsed: other });
   // If the host with the overlay file is lost, the operator may define a new VM on the base image.
-  if (clash === null || (clash.above === "other" && !isInView(deps, node))) return;
+  if (clash === null || (clash.above === "other" && !isInView(deps.vmLoop.cluster, node))) return;
   const { source, target, above } = clash;
   const [name, whose] = [`${record.vm} of node ${node}`, `${candidate.parsed.name}'s ${target}`];
   const what =

@@ -6,6 +6,7 @@ import {
   runsHandedBack,
   type StoredRecord,
   type VmsLoop,
+  releasedError,
 } from "@quorate/core-vm";
 import {
   completeDefinition,
@@ -20,7 +21,6 @@ import { type Definitions, storagesOf } from "../inventory/definitions.ts";
 import type { Replicas } from "../inventory/replicas.ts";
 import type { GuardWatch } from "../outside/guard-watch.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
-import { releasedError } from "./record-command.ts";
 
 /** How long the next domain waits for one whose storage is slow to examine. */
 const STAGGER_MS = 50;

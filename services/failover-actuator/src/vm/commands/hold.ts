@@ -1,12 +1,18 @@
 /** The requests of `vm hold` (ADR 79). */
 import type { Issuer } from "@quorate/contracts";
-import { afterCommand, type StoredRecord, type VmsLoop, endsHold, refuseToHold } from "@quorate/core-vm";
+import {
+  afterCommand,
+  type StoredRecord,
+  type VmsLoop,
+  endsHold,
+  refuseToHold,
+  unknownVm,
+} from "@quorate/core-vm";
 import type { DiskHolds } from "@quorate/host/resources";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 import { missingText } from "../inventory/desired-state-reconciler.ts";
-import { unknownVm } from "./desired-state.ts";
 import {
   type BasisDeps,
   basisOf,

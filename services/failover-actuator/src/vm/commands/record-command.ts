@@ -3,14 +3,17 @@ import {
   type DesiredVm,
   type NodeId,
   QuorateError,
-  quotedForShell,
   type ReceivedReason,
   type VmId,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import {
   type ClusterReader,
-  desiredOf,
+  basisIn,
+  isInView,
+  needsReplica,
+  refuseUnlessStoppedWhileHeld,
+  type VmBasis,
   type Inventory,
   isDone,
   withDesired,
@@ -50,40 +53,19 @@ export interface CommitDeps extends ViewDeps {
 
 export type ConfirmationDeps = ViewDeps & Pick<BasisDeps, "inventory">;
 
-/** What is known about a VM name when a command is evaluated. */
-export interface VmBasis {
-  /** The newest record on a host's disk. */
-  readonly stored: StoredRecord | undefined;
-  readonly desired: DesiredVm | undefined;
-  /** The host's record with the desired state applied. */
-  readonly current: StoredRecord | undefined;
-}
-
 export function basisOf(
   { inventory, records }: BasisDeps,
   vm: VmId,
   replica: readonly StoredRecord[],
 ): VmBasis {
-  const stored = inventory.ofVm(vm, "saved", replica);
-  const desired = desiredOf(records.desired, vm);
-  return { stored, desired, current: desired === undefined ? stored : withDesired(stored, desired) };
+  return basisIn(
+    { desired: records.desired, storedOf: (name) => inventory.ofVm(name, "saved", replica) },
+    vm,
+  );
 }
 
-/** Fetches the replica, which is large, only if some host has not reported to this process or has lost its records. */
 export async function replicaIfNeeded({ vmLoop, replicas }: ReplicaDeps): Promise<readonly StoredRecord[]> {
-  const { nodes, reports } = vmLoop.cluster;
-  const isKnown = (node: NodeId) => reports[node] !== undefined && reports[node].recordsLost !== true;
-  return nodes.every(isKnown) ? [] : ((await replicas.records()) ?? []);
-}
-
-/** Why a released VM that still has its process can be neither adopted nor defined. */
-export function releasedError({ node, record: { vm } }: StoredRecord): QuorateError {
-  const hint = `To manage it again: quorate vm release --undo ${quotedForShell(vm)}`;
-  return new QuorateError("MACHINE_BUSY", `${vm} was released, and may still run on node ${node}.`, hint);
-}
-
-export function isInView({ vmLoop }: ViewDeps, node: NodeId): boolean {
-  return vmLoop.cluster.members?.includes(node) !== false;
+  return needsReplica(vmLoop.cluster) ? ((await replicas.records()) ?? []) : [];
 }
 
 /**
@@ -110,12 +92,12 @@ export async function recordWrites<Writes extends readonly DesiredWrite[]>(
     const { basis } = deps.records;
     const writes = await decide();
     // Checked here, so that no kind of command can start, forget or rename a VM whose disks are held.
-    for (const { desired } of writes) if (desired.record.wanted !== "stopped") refuseHeld(desired.record);
+    for (const { desired } of writes) refuseUnlessStoppedWhileHeld(desired);
     for (const { desired, replication } of writes) if (replication !== undefined) refuseHeld(desired.record);
     if (writes.length === 0 || (await deps.records.commit(basis, writes, kind))) {
       // A host that is in the view logs the command itself, when it reads the entry.
       for (const { desired } of writes)
-        if (!isInView(deps, desired.node)) deps.logReason(commandReason(desired));
+        if (!isInView(deps.vmLoop.cluster, desired.node)) deps.logReason(commandReason(desired));
       return writes;
     }
     await delay(Math.random() * CONFIRM_POLL_MS);
@@ -141,7 +123,7 @@ export async function confirmation(
     // The master gives a VM that should run to another host, which then confirms it.
     const mayGoElsewhere =
       record.wanted === "running" && record.storage === "shared" && record.released !== null;
-    return isDone(stored, desired) || !(isInView(deps, node) || mayGoElsewhere);
+    return isDone(stored, desired) || !(isInView(deps.vmLoop.cluster, node) || mayGoElsewhere);
   };
   await poll(isSettled, { everyMs: CONFIRM_POLL_MS, limitMs: CONFIRM_LIMIT_MS });
   const stored = storedNow();

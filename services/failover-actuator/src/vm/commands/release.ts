@@ -11,6 +11,7 @@ import {
   unsettledVm,
   type VmsLoop,
   vmsRelyingOnWatchdog,
+  unknownVm,
 } from "@quorate/core-vm";
 import type { Hypervisor, VmDefinition } from "@quorate/host";
 import { type DiskPresence, hasSavedState, plainDefinition, processStampOf } from "@quorate/host/resources";
@@ -23,7 +24,6 @@ import type { ReleasedVms } from "../libvirt-tools/released-vms.ts";
 import type { ToolStarts } from "../libvirt-tools/tool-starts.ts";
 import { unreplicate, type UnreplicateDeps } from "../replication/unreplicate.ts";
 import { filesOfOthers } from "../storage/others-files.ts";
-import { unknownVm } from "./desired-state.ts";
 import { basisOf, confirmation, recordCommand } from "./record-command.ts";
 
 type Deps = UnreplicateDeps & {

@@ -1,100 +1,117 @@
+import { type NodeId, QuorateError, quotedForShell, type VmCommandOf } from "@quorate/contracts";
 import {
-  type Issuer,
-  type NodeId,
-  QuorateError,
-  quotedForShell,
-  refuseInDoubt,
-  type VmId,
-} from "@quorate/contracts";
-import { domainStateOf, afterCommand, afterCreation, lastRunIn, type StoredRecord } from "@quorate/core-vm";
+  basisIn,
+  commandView,
+  domainStateOf,
+  NOT_CONFIGURED,
+  planRename,
+  type StoredRecord,
+  vmToRename,
+} from "@quorate/core-vm";
+import { renameVmInRules } from "@quorate/corosync-conf";
 import { renameDefinition } from "@quorate/host";
 import { definitionDigest } from "@quorate/host/resources";
-import { type DecideDeps, isShuttingDown, refuseTaken } from "./cluster-define.ts";
-import { type Definitions, settingsOfDefinition } from "../inventory/definitions.ts";
+import { editRules } from "@quorate/queries";
 import { canMoveVariables } from "../firmware/commands.ts";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
-import type { ClusterRecords } from "../inventory/cluster-records.ts";
-import { type OtherVmsDeps, readOtherVms } from "./other-vms.ts";
-import {
-  basisOf,
-  type CommitDeps,
-  confirmation,
-  recordCommand,
-  type ReplicaDeps,
-  replicaIfNeeded,
-} from "./record-command.ts";
-import { unknownVm } from "./desired-state.ts";
+import { type Definitions, settingsOfDefinition } from "../inventory/definitions.ts";
+import { compareWith } from "./clashes.ts";
+import type { PlanDeps } from "./commit-plan.ts";
+import { commitRules, type Configuration } from "./configured-rules.ts";
+import { answerOf, type CommandAnswer, type CommandContext } from "./context.ts";
+import { type OtherVms, type OtherVmsDeps, readOtherVms } from "./other-vms.ts";
+import { confirmation, recordWrites, replicaIfNeeded } from "./record-command.ts";
 
-export type RenameDeps = DecideDeps &
-  OtherVmsDeps &
-  CommitDeps &
-  ReplicaDeps & {
-    readonly records: Pick<ClusterRecords, "prepare">;
+export type RenameDeps = PlanDeps &
+  OtherVmsDeps & {
     readonly definitions: Pick<Definitions, "read">;
     readonly firmware: FirmwareSync;
     readonly otherNodes: () => NodeId[];
   };
 
-/** Forgets the old name and defines the new one in a single commit, so that no interruption leaves both or neither. */
-export async function renameVm(deps: RenameDeps, request: { vm: VmId; to: VmId; by?: Issuer | undefined }) {
-  const { vm, to, by = null } = request;
+type Rename = VmCommandOf<"rename">;
+
+/** Renames a stopped VM, and then its rules and groups. Repeating the command completes it. Throws QuorateError. */
+export async function rename(
+  deps: RenameDeps,
+  context: CommandContext,
+  command: Rename,
+): Promise<CommandAnswer & { isRepeated: boolean }> {
   await deps.records.prepare();
-  const replica = await replicaIfNeeded(deps);
-  const isGone = (name: VmId) =>
-    (basisOf(deps, name, replica).current?.record.wanted ?? "undefined") === "undefined";
-  const earlier = basisOf(deps, to, replica).desired;
-  if (earlier?.renamedFrom === vm && isGone(vm) && !isGone(to))
-    return { recorded: await confirmation(deps, earlier), isRepeated: true };
-  const [entry] = await recordCommand(deps, "definition", async () => {
-    const others = await readOtherVms(deps, replica);
-    const old = basisOf(deps, vm, replica);
-    if (old.current === undefined || isGone(vm)) throw unknownVm(vm);
-    const { node, record } = old.current;
-    refuseRunning(deps, old.current);
-    refuseInDoubt(record);
-    const before = await deps.definitions.get(record.definition, [node, ...deps.otherNodes()]);
-    const movesVariables = await canMoveVariables(deps.firmware, before.xml);
-    const xml = renameDefinition(before.xml, to, { movesVariables });
-    const parsed = deps.definitions.read(xml, `the definition of ${to}`);
-    if (domainStateOf(deps.vmLoop.host, to) !== null && isGone(to))
-      throw new QuorateError(
-        "MACHINE_EXISTS",
-        `A VM with the name ${to} runs on this host.`,
-        "Choose another name.",
-      );
-    const replaces = [vm, ...refuseTaken(deps, parsed, node, others, vm)];
-    const { prio, move, relocateAfterMs, mayBeStale, chosenImages, overlayDirectories } = record;
-    const derived = settingsOfDefinition({ digest: definitionDigest(xml), xml, parsed });
-    const kept = { prio, move, relocateAfterMs, lastRun: lastRunIn(old.current) };
-    const images = { mayBeStale, chosenImages, overlayDirectories };
-    const settings = { vm: to, ...derived, wanted: "stopped" as const, ...kept, ...images };
-    const { stored, desired } = basisOf(deps, to, replica);
-    return [
-      { desired: afterCreation(stored, desired, { by, settings, node, replaces, renamedFrom: vm }), xml },
-      {
-        desired: afterCommand(old.stored, old.desired, { by, settings: { wanted: "undefined" } }),
-        xml: null,
-      },
-    ];
-  });
-  return { recorded: await confirmation(deps, entry), isRepeated: false };
+  const [replica, configuration] = await Promise.all([replicaIfNeeded(deps), context.configuration()]);
+  const decideNow = () => decide(deps, replica, configuration, { ...command, by: context.by });
+  let decided!: Awaited<ReturnType<typeof decide>>;
+  if (context.isDryRun) decided = await decideNow();
+  else await recordWrites(deps, "definition", async () => (decided = await decideNow()).writes);
+  const { plan, entry } = decided;
+  const answer = { ...answerOf(plan), updated: plan.updated, isRepeated: plan.writes.length === 0 };
+  if (context.isDryRun) return answer;
+  if (plan.updated.length > 0) await renameInConfiguration(context, command);
+  return {
+    ...answer,
+    machines: entry === undefined ? [] : [{ vm: command.to, ...(await confirmation(deps, entry)) }],
+  };
 }
 
-function refuseRunning(deps: DecideDeps, stored: StoredRecord): void {
-  const { vm, wanted } = stored.record;
-  const name = quotedForShell(vm);
-  if (wanted === "running")
-    throw new QuorateError("MACHINE_BUSY", `${vm} is not stopped.`, `Stop it first: quorate vm stop ${name}`);
-  if (isShuttingDown(deps, stored))
-    throw new QuorateError(
-      "MACHINE_BUSY",
-      `${vm} is still shutting down.`,
-      `Try again when it has: quorate vm show ${name}`,
+async function decide(
+  deps: RenameDeps,
+  replica: readonly StoredRecord[],
+  configuration: Configuration | null,
+  request: Rename & Pick<CommandContext, "by">,
+) {
+  const { vm, to } = request;
+  const others = await readOtherVms(deps, replica);
+  const view = commandView(deps.vmLoop, replica);
+  const old = vmToRename(view, request);
+  const renamed = old === null ? null : await renamedDefinition(deps, old, to, others);
+  const facts = {
+    configured: configuration?.about(vm) ?? NOT_CONFIGURED,
+    hasSectionForNewName: configuration?.about(to).hasSection === true,
+    isNewNameInUseHere: domainStateOf(deps.vmLoop.host, to) !== null,
+    renamed,
+  };
+  const plan = planRename(view, facts, request);
+  // Rules that would be invalid under the new name refuse the command before anything is committed.
+  if (configuration !== null) editRules(configuration.text, (document) => renameVmInRules(document, vm, to));
+  return {
+    plan,
+    entry: plan.writes[0] ?? basisIn(view, to).desired,
+    writes: plan.writes.map((desired) => ({
+      desired,
+      xml: desired.record.vm === to ? (renamed?.xml ?? null) : null,
+    })),
+  };
+}
+
+async function renamedDefinition(
+  deps: RenameDeps,
+  { node, record }: StoredRecord,
+  to: string,
+  others: OtherVms,
+) {
+  const before = await deps.definitions.get(record.definition, [node, ...deps.otherNodes()]);
+  const movesVariables = await canMoveVariables(deps.firmware, before.xml);
+  const xml = renameDefinition(before.xml, to, { movesVariables });
+  const parsed = deps.definitions.read(xml, `the definition of ${to}`);
+  return {
+    xml,
+    derived: settingsOfDefinition({ digest: definitionDigest(xml), xml, parsed }),
+    others: compareWith(deps, { node, parsed }, others, record.vm),
+  };
+}
+
+async function renameInConfiguration({ bus, by }: CommandContext, { vm, to }: Rename): Promise<void> {
+  const message = `The operator renamed ${vm} to ${to} in the rules and groups.`;
+  try {
+    await commitRules(bus, { code: "operator_rename", message }, by, (document) =>
+      renameVmInRules(document, vm, to),
     );
-  const stray = deps.inventory.reports.find(({ copies }) =>
-    copies.some((instance) => instance.vm === vm && instance.placement === null),
-  );
-  if (stray === undefined) return;
-  const message = `${vm} runs on node ${stray.node}, where somebody started it without Quorate.`;
-  throw new QuorateError("MACHINE_BUSY", message, `Shut it down there first: virsh shutdown ${name}`);
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    throw new QuorateError(
+      error.code,
+      `${vm} is now ${to}, but its rules and groups may still have the old name: ${error.message}`,
+      `Repeat the command before you start the VM: quorate vm rename ${quotedForShell(vm)} ${quotedForShell(to)}`,
+    );
+  }
 }

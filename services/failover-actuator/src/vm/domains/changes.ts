@@ -7,6 +7,7 @@ import {
   type DomainOutcome,
   desiredOf,
   type Inventory,
+  changedMeanwhile,
 } from "@quorate/core-vm";
 import type { Hypervisor } from "@quorate/host";
 import {
@@ -21,7 +22,6 @@ import {
   unpreparedPart,
   withErrorDefaults,
 } from "@quorate/host/resources";
-import { changedMeanwhile } from "../commands/cluster-define.ts";
 import type { Definer } from "../commands/define.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";

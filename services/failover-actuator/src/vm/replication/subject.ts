@@ -8,9 +8,14 @@ import {
   type VmId,
   type VmRecord,
 } from "@quorate/contracts";
-import { afterCommand, type CommandSubject, type StoredRecord, refuseHeld } from "@quorate/core-vm";
+import {
+  afterCommand,
+  type CommandSubject,
+  type StoredRecord,
+  refuseHeld,
+  unknownVm,
+} from "@quorate/core-vm";
 import { definitionDigest } from "@quorate/host/resources";
-import { unknownVm } from "../commands/desired-state.ts";
 import {
   type BasisDeps,
   basisOf,

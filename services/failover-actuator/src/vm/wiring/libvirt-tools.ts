@@ -4,7 +4,7 @@ import type { VmsSettings } from "@quorate/core-vm";
 import { DomainReader } from "@quorate/host/resources";
 import { otherUserOf } from "../commands/other-vms.ts";
 import { Definer } from "../commands/define.ts";
-import { acceptCommand } from "../commands/desired-state.ts";
+import { startForTool } from "../commands/start-stop.ts";
 import { changeHold, holdLauncher } from "../commands/hold.ts";
 import { Baselines } from "../domains/baselines.ts";
 import { Domains } from "../domains/domains.ts";
@@ -78,12 +78,12 @@ export function createLibvirtToolParts(
     warn: (what, { code, message, hint }) => logger.warn({ code, hint }, `${what}: ${message}`),
   });
   offers.domainProblems = () => domains.problems;
-  const start = { wanted: "running", prio: null, move: null, firstNode: node } as const;
   const toolStarts = new ToolStarts({
     ...shared,
     otherUserOf: (parsed) => otherUserOf(parts, parsed),
     startGuard: drivers.startGuard(),
-    requestStart: (vm, onlyByTool) => acceptCommand(parts, vm, { ...start, onlyByTool, by: issuer("start") }),
+    requestStart: (vm, isOnlyStarter) =>
+      startForTool(parts, { vms: [vm], tool: { node, isOnlyStarter }, by: issuer("start") }),
     refused: (vm) => domains.afterRefusedStart(vm),
     isSuspect: (vm) => domains.isSuspect(vm),
     endSnapshotHold: (vm) => toolSnapshots.endHold(vm),

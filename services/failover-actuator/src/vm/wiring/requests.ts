@@ -4,17 +4,14 @@ import { chooseImages } from "../commands/choose-images.ts";
 import { confirmOff, masterTerm } from "../commands/confirm-off.ts";
 import { describeDevices } from "../commands/describe-devices.ts";
 import { describe } from "../commands/describe.ts";
-import { acceptCommand } from "../commands/desired-state.ts";
 import { discover } from "../commands/discover.ts";
 import { exportVm } from "../commands/export.ts";
 import { changeHold, holdLauncher } from "../commands/hold.ts";
-import { move } from "../commands/move.ts";
 import { planFor, planForDrain, planForNetwork } from "../commands/plan-failures.ts";
 import { answerPlanMoves } from "../commands/plan-moves.ts";
-import { restartInstance } from "../commands/restart.ts";
 import { protect } from "../commands/protect.ts";
 import { answerRelease } from "../commands/release.ts";
-import { renameVm } from "../commands/rename.ts";
+import { serveCommands } from "../commands/serve-commands.ts";
 import { serveFirmware } from "../firmware/commands.ts";
 import { serveOffers } from "../offers/serve-offers.ts";
 import { removeDefinition } from "../outside/remove-definition.ts";
@@ -45,6 +42,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     bus.serve(service, "machine-devices", async ({ vm }) => ({
       devices: await describeDevices(components, vm),
     })),
+    ...serveCommands(bus, components),
     ...serveOffers(bus, components),
     ...serveFenceTest(bus, components),
     ...serveReplication(bus, components),
@@ -59,14 +57,11 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
       return kept.length === 0 ? answer : { ...answer, warnings: [...(answer.warnings ?? []), ...kept] };
     }),
     bus.serve(service, "machine-define-check", (request) => definer.check(request)),
-    bus.serve(service, "machine-wish", ({ vm, ...command }) => acceptCommand(components, vm, command)),
     bus.serve(service, "machine-choose-images", (request) => chooseImages(components, request)),
     bus.serve(service, "machine-hold", (request) => changeHold(components, request)),
     bus.serve(service, "machine-hold-launcher", ({ vm, id }) => holdLauncher(components, vm, id)),
     bus.serve(service, "machine-release", (request) => answerRelease(components, request)),
     bus.serve(service, "machine-protection", (request) => protect(components, request)),
-    bus.serve(service, "machine-move", (request) => move(components, request)),
-    bus.serve(service, "machine-rename", (request) => renameVm(components, request)),
     bus.serve(service, "machine-export", ({ vm, withFirmware }) => exportVm(components, vm, withFirmware)),
     bus.serve(service, "machine-cancel-move", (request) => cancelMigration(components, request)),
     bus.serve(service, "machine-definition", async ({ digest }) => {
@@ -79,7 +74,6 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
       masterTerm(components);
       return components.vmLoop.master.planArrival(arrival);
     }),
-    bus.serve(service, "machine-restart-instance", (request) => restartInstance(components, request)),
     bus.serve(service, "machine-force-off", (request) => {
       components.vmLoop.toHost({ kind: "force-off", ...request });
       return {};

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { ActionSchema, commandLineOf, dryRunArguments } from "../src/index.ts";
+import { ActionSchema, commandLineOf, dryRunArguments } from "../src/actions/actions.ts";
 
 const CHANGE = { action: "group.change", placement: "apart", from: "a,b" };
 const REBOOT = { action: "node.reboot", node: "all" };

@@ -1,29 +1,19 @@
-/** What an operator reads before confirming an action in the console. */
-import type { NodeId } from "@quorate/contracts";
-import { z } from "zod";
-import { type Action, commandLineOf, isForced } from "./actions.ts";
-import { groupPreview } from "./group-actions.ts";
-import type { VmLine, VmList, VmPlan } from "./vm/schema.ts";
-import { currentCopies, keptCopiesNotes } from "./vm/copy-texts.ts";
-import { usesLocalDisk } from "./vm/lines.ts";
-import { localTime } from "./local-time.ts";
-import { parseDuration } from "./parse-time.ts";
-import { policyText } from "./policy-action.ts";
-import type { NodeLine, Status } from "./status/schema.ts";
+/** The previews of actions on hosts, groups and the cluster. Those of actions on a VM are in `vm-previews.ts`. */
+import type { ActionPreview, NodeId } from "@quorate/contracts";
+import {
+  localTime,
+  type NodeLine,
+  offWarning,
+  parseDuration,
+  type Status,
+  usesLocalDisk,
+  type VmList,
+  type VmPlan,
+} from "@quorate/queries";
+import { type Action, commandLineOf, type VmAction } from "./actions.ts";
+import { groupPreview } from "./groups.ts";
 
-export const ActionPreviewSchema = z.object({
-  command: z.string().describe("As it would be typed on a host."),
-  effects: z.array(z.string()).describe("What it does, a sentence each."),
-  obstacles: z
-    .array(z.string())
-    .describe("What stands in its way, or will not be as requested. The command itself decides."),
-  typed: z.string().nullable().describe("To be typed by who wants it in earnest; null: a click is enough."),
-  limits: z
-    .record(z.string(), z.string())
-    .optional()
-    .describe("Fields to send with the action, so that it does no more than this preview shows."),
-});
-export type ActionPreview = z.infer<typeof ActionPreviewSchema>;
+type ClusterAction = Exclude<Action, VmAction>;
 
 /** The inputs of a preview. `plan` is the placement without the node to be drained, or null if none is available. */
 export interface PreviewInputs {
@@ -32,21 +22,16 @@ export interface PreviewInputs {
   plan: VmPlan | null;
 }
 
-export function previewOf(action: Action, inputs: PreviewInputs): ActionPreview {
-  const preview = { command: commandLineOf(action), typed: null, ...previewDetails(action, inputs) };
-  if (!isForced(action) || !("vm" in action)) return preview;
-  const warning =
-    "Its guest is forced off instead of asked to shut down, as if its power were cut. It loses what it has not written yet.";
-  return { ...preview, effects: [...preview.effects, warning], typed: action.vm ?? null };
+export function previewOf(action: ClusterAction, inputs: PreviewInputs): ActionPreview {
+  return { command: commandLineOf(action), typed: null, ...previewDetails(action, inputs) };
 }
 
 const PLAN_NEEDS_LOGIN = "Log in as an operator to see the plan.";
 
 type PartialPreview = Pick<ActionPreview, "effects" | "obstacles"> & Partial<ActionPreview>;
 
-function previewDetails(action: Action, inputs: PreviewInputs): PartialPreview {
+function previewDetails(action: ClusterAction, inputs: PreviewInputs): PartialPreview {
   const { status } = inputs;
-  const vm = "vm" in action ? inputs.machines?.machines.find((line) => line.vm === action.vm) : undefined;
   switch (action.action) {
     case "master.move":
       return handoverPreview(action.node, status);
@@ -70,48 +55,6 @@ function previewDetails(action: Action, inputs: PreviewInputs): PartialPreview {
           : "The node with the highest priority becomes master.";
       return { effects: [`Node ${action.node} gets the priority ${action.prio}. ${leads}`], obstacles: [] };
     }
-    case "vm.start":
-      return {
-        effects: [`${action.vm} starts on a host that has room for it.`],
-        obstacles: reasonsOf(vm?.blocked),
-      };
-    case "vm.stop":
-      return {
-        effects: [`${action.vm} is shut down, and stays off until it is started here.`],
-        obstacles: [],
-      };
-    case "vm.restart":
-      return {
-        effects: [`${action.vm} is shut down, and starts again with its current definition.`],
-        obstacles: vm?.wanted === "stopped" ? [`${action.vm} is stopped.`] : [],
-      };
-    case "vm.forget":
-      return {
-        effects: [
-          `${action.vm} is shut down, and Quorate no longer manages it. Its disks stay.`,
-          ...(vm === undefined ? [] : keptCopiesNotes(vm)),
-        ],
-        obstacles: [],
-        typed: action.vm,
-      };
-    case "vm.move":
-      return vmMovePreview(action, vm, status);
-    case "vm.policy":
-      return { effects: [policyText(action.vm, action)], obstacles: [] };
-    case "vm.define":
-      return {
-        effects: [
-          `${action.vm === undefined ? "The VM" : `${action.vm}, as this host's libvirt has it,`} is managed by Quorate and runs here. If it cannot fail over, the result says why.`,
-        ],
-        obstacles: [],
-      };
-    case "vm.adopt":
-      return {
-        effects: [
-          `Quorate manages ${action.vm} from now on. If it runs, it is live-migrated to another host.`,
-        ],
-        obstacles: [],
-      };
     case "group.add":
     case "group.change":
     case "group.remove":
@@ -212,46 +155,8 @@ function drainPreview(node: NodeId, time: string, { status, machines, plan }: Pr
   };
 }
 
-function vmMovePreview(
-  { vm, node }: { vm: string; node: NodeId },
-  line: VmLine | undefined,
-  status: Status,
-): PartialPreview {
-  const target = nodeOf(status, node);
-  const stays = line !== undefined && usesLocalDisk(line) ? [`The disk of ${vm} is on its host only.`] : [];
-  return {
-    effects: [`${vm} moves to node ${node}: live if its policy allows it, otherwise by a restart there.`],
-    obstacles: [
-      ...(line?.node === node ? [`${vm} is on node ${node} already.`] : stays),
-      ...(line?.offers?.lacking ?? []).flatMap(({ nodes, what }) =>
-        nodes.includes(node) ? `Node ${node} lacks ${what}.` : [],
-      ),
-      ...(line?.replication === undefined ||
-      line.node === node ||
-      currentCopies(line.replication).some((copy) => copy.node === node)
-        ? []
-        : [`Node ${node} has no current copy of the disks of ${vm}.`]),
-      ...(line?.unprotected === true ? [`${vm} is unprotected.`] : []),
-      ...(target?.isMember === true ? [] : [`Node ${node} is ${target?.state ?? "not in the node list"}.`]),
-    ],
-  };
-}
-
-/** The warning shown before an operator confirms that a host is off. The console and the command share it. */
-export function offWarning(id: NodeId, address: string): string[] {
-  return [
-    `You confirm that node ${id} (${address}) is switched off: it has no power, not merely no network.`,
-    "Its VMs that still wait are then started on other hosts. If the host runs on, each of them runs twice, both copies write to the same disks, and their data is lost. Quorate cannot detect that from here.",
-    "Your confirmation is valid until that host is heard again or another node becomes master.",
-  ];
-}
-
 function nodeOf(status: Status, node: NodeId): NodeLine | undefined {
   return status.nodes.find(({ id }) => id === node);
-}
-
-function reasonsOf(reason: string | null | undefined): string[] {
-  return reason == null ? [] : [reason];
 }
 
 /** Formats the time at which the duration ends. Throws QuorateError USAGE if the duration is invalid. */

@@ -1,9 +1,7 @@
 /** The actions that edit affinity and anti-affinity groups. A group is identified by its VMs. */
+import { GroupLineSchema, isGroupMet, matchName, type VmLine } from "@quorate/queries";
 import { z } from "zod";
-import { FlagField, isSet, positional } from "./action-fields.ts";
-import { matchName } from "./configuration-file.ts";
-import { GroupLineSchema, isGroupMet } from "./vm/groups.ts";
-import type { VmLine } from "./vm/schema.ts";
+import { FlagField, isSet, positional } from "./fields.ts";
 
 const Text = z
   .string()

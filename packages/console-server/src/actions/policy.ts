@@ -8,7 +8,7 @@ import {
   type VmRuleKey,
 } from "@quorate/contracts";
 import { z } from "zod";
-import { FlagField, isSet } from "./action-fields.ts";
+import { FlagField, isSet } from "./fields.ts";
 
 /** Every field also takes text, because that is all that a query string and the page's forms deliver. */
 const Text = z

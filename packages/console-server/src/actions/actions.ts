@@ -6,9 +6,9 @@ import {
   REBALANCE_MOVES_MAXIMUM,
 } from "@quorate/contracts";
 import { z } from "zod";
-import { FlagField, isSet, NodeField, positional } from "./action-fields.ts";
-import { GROUP_ACTIONS, groupArguments, removalAfter } from "./group-actions.ts";
-import { POLICY_FIELDS, policyOptions } from "./policy-action.ts";
+import { FlagField, isSet, NodeField, positional } from "./fields.ts";
+import { GROUP_ACTIONS, groupArguments, removalAfter } from "./groups.ts";
+import { POLICY_FIELDS, policyOptions } from "./policy.ts";
 
 const Vm = z.string().min(1).max(255);
 const Duration = z.string().max(20);
@@ -88,6 +88,12 @@ export type PlannedAction = Extract<
   Action,
   { action: "vm.adopt" | "rebalance" | "node.reboot" | "config.restore" }
 >;
+
+export type VmAction = Extract<Action, { action: `vm.${string}` }>;
+
+export function isVmAction(action: Action): action is VmAction {
+  return action.action.startsWith("vm.");
+}
 
 export function isForced(action: Action): boolean {
   return "force" in action && isSet(action.force);

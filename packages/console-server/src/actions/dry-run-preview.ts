@@ -1,6 +1,6 @@
 /** Puts the output of a command's `--dry-run --json` into sentences. */
-import { type MovePlan, MovePlanSchema } from "@quorate/contracts";
-import { ActionPreviewSchema, type PlannedAction } from "@quorate/queries";
+import { type MovePlan, MovePlanSchema, ActionPreviewSchema } from "@quorate/contracts";
+import { type PlannedAction } from "./actions.ts";
 import { z } from "zod";
 
 const SentencesSchema = ActionPreviewSchema.pick({ effects: true, obstacles: true, limits: true });

@@ -1,0 +1,70 @@
+/** The commands for VMs that the failover-actuator decides, and the sentences of their plans (ADR 112). */
+import { z } from "zod";
+import { NodeIdSchema } from "../cluster-config.ts";
+import { MovePurposeSchema } from "./balancing.ts";
+import { MigrationBandwidthSchema } from "./migration.ts";
+import { VmIdSchema, VmMoveSchema } from "./record.ts";
+
+/** The guest is forced off instead of asked to shut down. The caller asks its host for that with `machine-force-off`. */
+const force = z.boolean().optional();
+
+const SELECTION = {
+  /** In the order in which they get the command. */
+  vms: z.array(VmIdSchema).min(1),
+  /** The operator has said `--all` instead of naming them. */
+  all: z.boolean().optional(),
+};
+
+export const VmCommandSchema = z.discriminatedUnion("kind", [
+  z.object({
+    kind: z.literal("start"),
+    ...SELECTION,
+    /** The caller waits until the VMs are ready. */
+    waits: z.boolean().optional(),
+  }),
+  z.object({ kind: z.literal("stop"), ...SELECTION, force }),
+  z.object({
+    kind: z.literal("restart"),
+    vm: VmIdSchema,
+    force,
+    /** The VMs that the caller restarts afterwards. The command is refused unless they run too. */
+    later: z.array(VmIdSchema).optional(),
+    /** For this long, the order is repeated if a master loses it. */
+    repeatForMs: z.int().min(0).optional(),
+  }),
+  z.object({ kind: z.literal("forget"), vm: VmIdSchema, force }),
+  z.object({ kind: z.literal("rename"), vm: VmIdSchema, to: VmIdSchema }),
+  z.object({
+    kind: z.literal("policy"),
+    vm: VmIdSchema,
+    prio: z.int().optional(),
+    move: VmMoveSchema.optional(),
+    /** Null restores the cluster's value. */
+    relocateAfterMs: z.int().min(0).nullable().optional(),
+  }),
+  z.object({
+    kind: z.literal("move"),
+    vm: VmIdSchema,
+    to: NodeIdSchema,
+    force,
+    bandwidthMibPerS: MigrationBandwidthSchema.optional(),
+    purpose: MovePurposeSchema.optional(),
+  }),
+]);
+export type VmCommand = z.infer<typeof VmCommandSchema>;
+export type VmCommandOf<Kind extends VmCommand["kind"]> = Extract<VmCommand, { kind: Kind }>;
+
+export const PlanSentencesSchema = z.object({
+  /** What the command will do. A preview and a request for confirmation show it. */
+  effects: z.array(z.string()),
+  /** What stands in its way, although the command is accepted. */
+  obstacles: z.array(z.string()),
+  /** What the command prints once it is stored. */
+  outcome: z.array(z.string()),
+  /** Further consequences, which follow both `effects` and `outcome`. */
+  notes: z.array(z.string()),
+});
+export type PlanSentences = z.infer<typeof PlanSentencesSchema>;
+
+/** The VMs of one command are committed in batches of this size, each of which may wait for a quorum and for the hosts. */
+export const COMMAND_BATCH_SIZE = 50;

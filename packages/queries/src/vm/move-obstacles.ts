@@ -1,0 +1,19 @@
+import type { NodeId } from "@quorate/contracts";
+import { currentCopies } from "./copy-texts.ts";
+import { usesLocalDisk } from "./lines.ts";
+import type { VmLine } from "./schema.ts";
+
+/** What a VM's line shows against a move to this node. The master knows more, and decides. */
+export function moveObstacles(line: VmLine, node: NodeId): string[] {
+  const { vm, offers, replication } = line;
+  const lacksCopy =
+    replication !== undefined && !currentCopies(replication).some((copy) => copy.node === node);
+  return [
+    ...(usesLocalDisk(line) ? [`The disk of ${vm} is on its host only.`] : []),
+    ...(offers?.lacking ?? []).flatMap(({ nodes, what }) =>
+      nodes.includes(node) ? `Node ${node} lacks ${what}.` : [],
+    ),
+    ...(lacksCopy ? [`Node ${node} has no current copy of the disks of ${vm}.`] : []),
+    ...(line.unprotected ? [`${vm} is unprotected.`] : []),
+  ];
+}

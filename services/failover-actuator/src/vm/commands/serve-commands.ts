@@ -1,0 +1,104 @@
+/** Serves the commands that the cores decide (ADR 112). Each is one request, which ends even if its sender does not wait. */
+import type { Issuer, VmCommand, VmCommandOf } from "@quorate/contracts";
+import { NO_STATUS, planPolicy } from "@quorate/core-vm";
+import { fetchVmKnowledge } from "@quorate/queries";
+import type { Bus, BusSubscription, RequestBody } from "@quorate/runtime";
+import { clusterStatus } from "./cluster-status.ts";
+import { commitPlan, type PlanDeps, prepareView } from "./commit-plan.ts";
+import { readConfiguration } from "./configured-rules.ts";
+import { answerOf, type CommandAnswer, type CommandContext } from "./context.ts";
+import { forget } from "./forget.ts";
+import { acceptMove, move, type MoveDeps } from "./move.ts";
+import { rename, type RenameDeps } from "./rename.ts";
+import { restart, type RestartDeps, restartInstance, RestartOrders } from "./restart.ts";
+import { start, type StartDeps, stop } from "./start-stop.ts";
+
+const SERVICE = "failover-actuator";
+const KINDS = { running: "start", stopped: "stop" } as const;
+
+type Deps = StartDeps &
+  RenameDeps &
+  RestartDeps &
+  MoveDeps & { logFailure(error: unknown, what: string): void };
+
+export function serveCommands(bus: Bus, deps: Deps): BusSubscription[] {
+  const orders = new RestartOrders(bus, (error, what) => deps.logFailure(error, what));
+  const carryOut = (context: CommandContext, command: VmCommand): Promise<CommandAnswer> => {
+    switch (command.kind) {
+      case "start":
+        return start(deps, context, command);
+      case "stop":
+        return stop(deps, context, command);
+      case "restart":
+        return restart(deps, context, orders, command);
+      case "forget":
+        return forget(deps, context, command);
+      case "rename":
+        return rename(deps, context, command);
+      case "policy":
+        return setPolicies(deps, context, command);
+      case "move":
+        return move(deps, context, command);
+    }
+  };
+  return [
+    bus.serve(SERVICE, "machine-command", ({ command, isDryRun, by }) =>
+      carryOut(contextOf(bus, by, isDryRun), command),
+    ),
+    bus.serve(SERVICE, "machine-wish", async (request) => {
+      let answer: CommandAnswer | undefined;
+      for (const command of commandsIn(request))
+        answer = await carryOut(releasedContext(bus, request.by), command);
+      return { recorded: answer?.machines[0] };
+    }),
+    bus.serve(SERVICE, "machine-rename", async ({ vm, to, by }) => {
+      const { machines, isRepeated } = await rename(deps, releasedContext(bus, by), {
+        kind: "rename",
+        vm,
+        to,
+      });
+      return { recorded: machines[0], isRepeated };
+    }),
+    bus.serve(SERVICE, "machine-restart-instance", (order) => restartInstance(deps, order)),
+    bus.serve(SERVICE, "machine-move", (order) => acceptMove(deps, order)),
+    { unsubscribe: () => orders.close() },
+  ];
+}
+
+async function setPolicies(deps: PlanDeps, { by, isDryRun }: CommandContext, command: VmCommandOf<"policy">) {
+  const view = await prepareView(deps);
+  const planNow = () => planPolicy(view(), { ...command, by });
+  if (isDryRun) return answerOf(planNow());
+  const { plan, machines } = await commitPlan(deps, planNow);
+  return { ...answerOf(plan), machines };
+}
+
+function contextOf(bus: Bus, by: Issuer | undefined, isDryRun: boolean): CommandContext {
+  return {
+    bus,
+    by: by ?? null,
+    isDryRun,
+    statusOf: async (vms) => clusterStatus(await fetchVmKnowledge(bus, bus.nodeId, { vms: [...vms] })),
+    configuration: () => readConfiguration(bus),
+  };
+}
+
+/** The command line of 1.1.0 words its own sentences, and changes the configuration itself. */
+function releasedContext(bus: Bus, by: Issuer | undefined): CommandContext {
+  return { ...contextOf(bus, by, false), statusOf: async () => NO_STATUS, configuration: async () => null };
+}
+
+function commandsIn(request: RequestBody<typeof SERVICE, "machine-wish">): VmCommand[] {
+  const { vm, wanted, prio, move: policy, relocateAfterMs } = request;
+  const policies = {
+    kind: "policy",
+    vm,
+    prio: prio ?? undefined,
+    move: policy ?? undefined,
+    relocateAfterMs,
+  } as const;
+  if (wanted === null) return [policies];
+  const ofState: VmCommand =
+    wanted === "undefined" ? { kind: "forget", vm } : { kind: KINDS[wanted], vms: [vm] };
+  return prio === null && policy === null && relocateAfterMs === undefined ? [ofState] : [policies, ofState];
+}

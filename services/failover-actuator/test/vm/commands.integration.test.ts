@@ -1,0 +1,113 @@
+/** A command is one request, and its dry run answers in the same way. */
+import { QuorateError, type VmCommand } from "@quorate/contracts";
+import { revisionDigest } from "@quorate/corosync-conf";
+import type { KnownVms } from "@quorate/queries";
+import { GIVEN, known } from "@quorate/queries/test/vm-fixture";
+import type { Bus } from "@quorate/runtime";
+import { CLUSTER_CONF, mentioning } from "@quorate/testing";
+import { describe, beforeEach, expect, it, onTestFinished } from "vitest";
+import { RestartOrders } from "../../src/vm/commands/restart.ts";
+import { configFor, definitionOf, type VmHost, VmSite } from "./support/vm-site.ts";
+
+const SERVICE = "failover-actuator";
+const LIMIT_MS = 40_000;
+const RULES = "machines {\nvm {\nname: a\nmax_restarts: 5\n}\nvm {\nname: b\nafter: a\n}\n}\n";
+
+describe("a command", () => {
+  let site: VmSite;
+  let host: VmHost;
+  let text: string;
+  let failure: QuorateError | null;
+
+  const send = (command: VmCommand, isDryRun = false) =>
+    host.bus.request(SERVICE, "machine-command", 4, { command, isDryRun }, LIMIT_MS);
+  const wantedOf = (...vms: string[]) => vms.map((vm) => host.components.records.desired[vm]?.record.wanted);
+
+  beforeEach(async () => {
+    site = new VmSite();
+    await site.start();
+    host = await site.host(4, configFor([4]));
+    [text, failure] = [CLUSTER_CONF + RULES, null];
+    const ref = () => ({ term: 1, version: 1, digest: revisionDigest(text) });
+    host.answerStatus({ term: 1, number: 1, leader: 4, members: [4], fenced: [], out: false });
+    host.bus.serve("config-distributor", "status", () => ({
+      stored: ref(),
+      committed: ref(),
+      fileNote: null,
+      text,
+      problems: [],
+    }));
+    host.bus.serve("config-distributor", "propose", (proposal) => {
+      if (failure !== null) throw failure;
+      text = proposal.text;
+      return { ref: ref() };
+    });
+    for (const [index, vm] of ["a", "b"].entries()) {
+      const request = { xml: definitionOf(vm, index + 1), prio: null, wanted: "stopped" } as const;
+      await host.bus.request(SERVICE, "machine-define", 4, request, LIMIT_MS);
+    }
+    return () => site.remove();
+  });
+
+  it.each<VmCommand>([
+    { kind: "start", vms: ["a", "b"] },
+    { kind: "forget", vm: "a" },
+    { kind: "rename", vm: "a", to: "c" },
+  ])("has the sentences of its dry run, which changes nothing: %j", async (command) => {
+    const { version } = site.records.ref;
+    const { machines: _none, updated: _parts, ...sentences } = await send(command, true);
+    expect([site.records.ref.version, text]).toEqual([version, CLUSTER_CONF + RULES]);
+    expect(await send(command)).toMatchObject(sentences);
+    expect(site.records.ref.version).toBe(version + 1);
+  });
+
+  it("stays in effect for the VMs before one that is refused", async () => {
+    await expect(send({ kind: "start", vms: ["a", "nobody", "b"] })).rejects.toMatchObject({
+      message: mentioning("stopped at nobody", "in effect for a", "done to b"),
+    });
+    expect(wantedOf("a", "b")).toEqual(["running", "stopped"]);
+  });
+
+  it("changes the records and the rules, and is completed by a repetition if only the records were", async () => {
+    failure = new QuorateError("NOT_QUORATE", "No quorum.", "");
+    const rename = { kind: "rename", vm: "a", to: "c" } as const;
+    await expect(send(rename)).rejects.toMatchObject({ message: mentioning("a is now c, but") });
+    failure = null;
+    expect(await send(rename)).toMatchObject({
+      outcome: [mentioning("already", "rules")],
+      updated: ["rules"],
+    });
+    expect(text).toMatch(/name: c\n[^]*after: c/);
+    await send({ kind: "forget", vm: "c" });
+    expect([wantedOf("a", "c"), text.includes("max_restarts")]).toEqual([["undefined", "undefined"], false]);
+  });
+
+  it("is refused before any commit if both names have rules", async () => {
+    await host.setDesired("b", "undefined");
+    await expect(send({ kind: "rename", vm: "a", to: "b" })).rejects.toMatchObject({
+      code: "CONFIG_INVALID",
+    });
+    expect(wantedOf("a")).toEqual(["stopped"]);
+  });
+});
+
+it("the order of a restart is repeated while the master lacks it, and not once it is withdrawn", async () => {
+  const entry = { vm: "web", owner: 2, placement: GIVEN, movingTo: null };
+  const withdrawal = { vm: "web", to: 2, why: "an operator withdrew its stop", isCancelled: true as const };
+  const answers: KnownVms[] = [
+    known({ table: [{ ...entry, isRestarting: true }] }),
+    known({ table: [entry] }),
+    known({ table: [entry], refusedMoves: [withdrawal] }),
+  ];
+  const verbs: string[] = [];
+  const request = async (service: string, verb: string) => {
+    if (service === "quorum-evaluator") return { quorum: { leader: 4 } };
+    verbs.push(verb);
+    return verb === "machines" ? answers.shift() : {};
+  };
+  const failures: unknown[] = [];
+  const orders = new RestartOrders({ nodeId: 4, request } as unknown as Bus, (error) => failures.push(error));
+  onTestFinished(() => orders.close());
+  await orders.repeatIfLost({ vm: "web", placement: GIVEN }, LIMIT_MS);
+  expect([verbs, failures]).toEqual([["machines", "machines", "machine-restart-instance", "machines"], []]);
+});
