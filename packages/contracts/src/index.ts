@@ -54,7 +54,6 @@ export * from "./action-preview.ts";
 export * from "./some-names.ts";
 export * from "./vm/command.ts";
 export * from "./vm/rule-values.ts";
-export * from "./vm/rules-in-use.ts";
 export * from "./vm/portals.ts";
 export * from "./vm/record-order.ts";
 export * from "./vm/replication.ts";

@@ -2,7 +2,7 @@
 import type { VmFilter } from "@quorate/contracts";
 import { describeVms } from "../src/index.ts";
 import { masterOf } from "../test/support/layouts.ts";
-import { ALWAYS, readersOf } from "../test/support/readers.ts";
+import { readersOf } from "../test/support/readers.ts";
 
 const RUNS = 11;
 
@@ -23,7 +23,7 @@ for (const [hosts, count] of [
   const readers = readersOf(bench);
   const measure = (filter: VmFilter | undefined) => {
     const before = process.threadCpuUsage();
-    const { answer } = describeVms(readers, { filter, usesRecords: true, isObstacle: ALWAYS });
+    const { answer } = describeVms(readers, { filter, usesRecords: true });
     const bytes = JSON.stringify(answer).length;
     const { user, system } = process.threadCpuUsage(before);
     return { ms: (user + system) / 1000, bytes };

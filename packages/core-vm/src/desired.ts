@@ -42,7 +42,7 @@ export function definitionSerial(desired: DesiredVm | undefined): number {
 
 export function lacksCommands(record: VmRecord, desired: DesiredVm): boolean {
   if ((record.applied ?? 0) >= desired.serial) return false;
-  // Only an earlier version writes a record without `applied`. Such a record wins if it is at least as new as a
+  // A record without `applied` dates from before the cluster had records. It wins if it is at least as new as a
   // confirmed entry.
   if (record.applied !== undefined) return true;
   return !desired.isConfirmed || compareRecords(record, desired.record) < 0;

@@ -78,7 +78,6 @@ export {
 } from "./records/cache.ts";
 export { correcting, correctionOf, isCorrectable } from "./records/corrections.ts";
 export { CommandApplier } from "./records/owner.ts";
-export { isGraceInUse } from "./lease-grace.ts";
 export { Upkeep } from "./records/upkeep.ts";
 export { ReportSender } from "./report-sender.ts";
 export type { VmsSettings } from "./settings.ts";

@@ -6,7 +6,6 @@ import {
   CLOCK_RATE_ERROR,
   type GraceTable,
   type GraceTimes,
-  type LeaseGrace,
   LONGEST_VM_LEASE_US,
   type VmId,
 } from "@quorate/contracts";
@@ -22,7 +21,7 @@ export function graceFor(
   return Math.max(0, Math.min(leaseUs, LONGEST_VM_LEASE_US) - tokenUs);
 }
 
-/** It checks for an own property, because a VM may be called `constructor`. */
+/** Only an own property counts, because a VM may be called `constructor`. */
 export function graceIn({ defaultUs, vms }: GraceTimes, vm: VmId): number {
   return Object.hasOwn(vms, vm) ? (vms[vm] as number) : defaultUs;
 }
@@ -42,11 +41,4 @@ export function longerOf(left: GraceTable, right: GraceTable): GraceTable {
     defaultUs,
     vms: Object.fromEntries(vms.filter(([, graceUs]) => graceUs !== defaultUs)),
   };
-}
-
-/** Whether a gate may be open beyond its host's node lease. That includes a record that cannot be read. */
-export function isGraceInUse(grace: LeaseGrace | null | undefined): boolean {
-  return (
-    grace !== undefined && (grace === null || grace.earlier !== undefined || grace.granted.nodes.length > 0)
-  );
 }

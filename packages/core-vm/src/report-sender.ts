@@ -7,24 +7,21 @@ import type { RelocatorState } from "./master/state.ts";
 const BODY_EVERY_US = 30_000_000;
 
 /**
- * Whether every host that needs this one's reports is known to understand a repetition without the body. A silent member
- * may have gone back to an older version. A host without a lease always sends the body, because fencing goes by its
- * reports and it cannot tell who hears them.
+ * Whether a report may be repeated without its body. That requires all members to be heard, because a silent one may have
+ * restarted and lost the body. A host without a lease always sends the body, because fencing goes by its reports and it
+ * cannot tell who hears them.
  */
 export function mayAbridgeReport(host: VmHostState, relocator: RelocatorState, nowUs: number): boolean {
   const members = relocator.quorumStatus?.members;
   if (members === undefined || leaseVerdict(host, nowUs) !== "yes") return false;
   const silent = new Set(silentHosts(relocator, true, nowUs));
-  const heard = Object.values(relocator.cluster.reports).filter(({ node }) => !silent.has(node));
-  const heardNodes = new Set(heard.map(({ node }) => node));
-  const allUnderstand = heard.every(({ features }) => features?.includes("unchanged-messages"));
-  return allUnderstand && members.every((node) => heardNodes.has(node));
+  return members.every((node) => relocator.cluster.reports[node] !== undefined && !silent.has(node));
 }
 
 /** Decides for one incarnation whether a report is sent whole, or only named as unchanged (ADR 71). */
 export class ReportSender {
   #text = "";
-  /** They are most of a report, and stay the same objects until they change. */
+  /** The records are most of a report. They are compared separately, because unchanged ones stay the same objects. */
   #records: VmReport["records"] = [];
   /** The sequence of the first report with the present content. */
   #since = 0;

@@ -1,4 +1,4 @@
-import { type CopyState, replicatedStorage, VM_FEATURES } from "@quorate/contracts";
+import { type CopyState, replicatedStorage } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { instance, MasterBench, OLD, record } from "./support/master-bench.ts";
 
@@ -8,7 +8,7 @@ const REPLICATED = { storages: [replicatedStorage(ID)] };
 function reporting(state: CopyState | null) {
   const copy = { replication: ID, copy: ID, stamp: null, isPrimary: false, connection: "connected" as const };
   const diskCopies = state === null ? [] : [{ ...copy, state, isUsable: state === "current" }];
-  return { features: [...VM_FEATURES], diskCopies };
+  return { diskCopies };
 }
 
 /** The VM runs on node 2, and node 3 has its second copy. Node 1 has more free memory, and no copy. */

@@ -33,7 +33,7 @@ describe("a host that is being stopped", () => {
     });
   });
 
-  it("shuts its VMs down itself under an older master that ignores the stop", () => {
+  it("shuts its VMs down itself if the master does not acknowledge the stop", () => {
     const bench = running();
     ask(bench, 4_000_000, leftOf(bench, 600_000_000), false);
     expect(bench.kinds()).not.toContain("shutdown-instance");

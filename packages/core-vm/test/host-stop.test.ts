@@ -1,4 +1,4 @@
-import { type NodeId, VM_FEATURES, type VmRecord, type VmReport } from "@quorate/contracts";
+import { type NodeId, type VmRecord, type VmReport } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { OPEN_POLICY, type RelocatorConfig, migrationOf } from "../src/index.ts";
@@ -47,19 +47,15 @@ describe("the master, when a host is being stopped", () => {
   });
 
   it.each([
-    ["by another program", {}, VM_FEATURES, "paused", "VM_MOVING"],
-    ["by a panic", { pausedBy: "panic" }, VM_FEATURES, "stop", "VM_STOPS_WITH_HOST"],
-    ["beside an older host", {}, [], "stop", "VM_STOPS_WITH_HOST"],
-  ] as const)("forecasts and handles a VM that was paused %s", (_how, change, ofNode3, how, code) => {
+    ["by another program", {}, "paused", "VM_MOVING"],
+    ["by a panic", { pausedBy: "panic" }, "stop", "VM_STOPS_WITH_HOST"],
+  ] as const)("forecasts and handles a VM that was paused %s", (_how, change, how, code) => {
     const master = withRunningVm();
-    const features = [...VM_FEATURES];
     const copies = [instance({ state: "paused", held: true, ...change })];
-    master.hosts.set(2, { copies, records: [record()], change: { features } });
-    stop(master, 1, { leaving: false, features });
-    stop(master, 3, { leaving: false, features: [...ofNode3] });
+    master.hosts.set(2, { copies, records: [record()], change: {} });
     master.advance(ALL, 300_000);
     expect(planDrain(master.state, 2, master.nowUs)?.leaving).toMatchObject([{ vm: "a", how }]);
-    stop(master, 2, { features });
+    stop(master, 2);
     master.advance(ALL, 300_000);
     expect(master.codes.filter((each) => /^VM_(MOVING|STOPS_WITH_HOST)$/.test(each))).toEqual([code]);
   });

@@ -1,4 +1,4 @@
-import { type LeaseGrace, VM_FEATURES, type VmRecord, type VmReport } from "@quorate/contracts";
+import { type LeaseGrace, type VmRecord, type VmReport } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import type { RelocatorConfig } from "../src/index.ts";
 import { graceFor } from "../src/lease-grace.ts";
@@ -17,7 +17,6 @@ function cluster(
 ): MasterBench {
   const master = new MasterBench(config);
   master.hosts.set(2, { copies: [instance()], records: [record(change)], change: {} });
-  for (const node of ALL) report(master, node, { features: [...VM_FEATURES] });
   master.input({ kind: "desired", changed: [], grace, isComplete: true, term: master.term });
   for (const node of ALL) master.answer(node);
   master.replica();
@@ -53,12 +52,12 @@ describe("the lease grace", () => {
     expect(graceFor(seconds * SECOND_US, { tokenUs: TOKEN_US, storageSettleUs: SETTLE_US })).toBe(graceUs);
   });
 
-  it("is explained once if a host keeps it off", () => {
-    const master = cluster(undefined, { relocateAfterUs: 10 * SECOND_US });
-    report(master, 3, { features: ["cluster-records"] });
+  it("is explained once if a host that has never reported keeps it off", () => {
+    const master = cluster(undefined, { relocateAfterUs: 10 * SECOND_US, nodes: [...ALL, 4] });
     master.advance(ALL, 70 * SECOND_US);
+    expect(master.graces).toEqual([]);
     const reasons = master.recorded.filter(({ code }) => code === "VM_NO_LEASE_GRACE");
-    expect(reasons).toMatchObject([{ facts: { nodes: "3" } }]);
+    expect(reasons).toMatchObject([{ facts: { nodes: "4" } }]);
   });
 
   it("does not delay the start that relocate_after allows", () => {
@@ -134,18 +133,6 @@ describe("the master", () => {
     master.input({ kind: "desired", changed: [], grace: master.graces.at(-1), isComplete: false, term: 2 });
     expect(master.assignments.get(2)?.grace).toEqual({ epoch: 1, defaultUs: 8_509_803, vms: { a: 0 } });
   });
-
-  it.each([{ features: ["cluster-records"] }, { endsGrace: true }])(
-    "ends the grace if a host reports %j",
-    (change) => {
-      const granted = { ...table(0), defaultUs: 8_509_803 };
-      const master = cluster({ epoch: 1, granted }, WAIT);
-      expect(master.graces).toEqual([]);
-      report(master, 3, change);
-      master.advance(ALL);
-      expect(master.graces).toEqual([{ epoch: 2, granted: NONE, earlier: granted }]);
-    },
-  );
 
   it("forgets a longer grace once each host has confirmed the shorter one, or has lost its gates", () => {
     const master = cluster({ epoch: 2, granted: NONE, earlier: table(5) });

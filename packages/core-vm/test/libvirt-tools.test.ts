@@ -118,7 +118,7 @@ describe("a hold", () => {
 describe("a start that a tool waits for", () => {
   /** Node 2 reports that `a` has ended, and that a tool is starting it. */
   function endedByTool(bench: RulesBench, hasRun: boolean): number[] {
-    const change = { features: ["vm-rules"], toolStarts: [{ vm: "a", hasRun }] };
+    const change = { toolStarts: [{ vm: "a", hasRun }] };
     const ended = record({ firstNode: 2, revision: 2, released: { to: null } });
     const { copies = [], records = [] } = bench.hosts.get(2) ?? {};
     const isOther = ({ vm }: { vm: string }) => vm !== "a";

@@ -26,6 +26,6 @@ describe("a master", () => {
       for (const node of [1, 2, 3]) master.answer(node);
       if (grant > 1) expect(master.wakeAtUs).toBeGreaterThan(master.nowUs + 252_000);
     }
-    expect(master.effects.filter((kind) => kind === "statement")).toHaveLength(3 * 4);
+    expect(master.effects.filter((kind) => kind === "statement-unchanged")).toHaveLength(3 * 4);
   });
 });

@@ -53,7 +53,6 @@ describe("a VM that libvirt would not migrate", () => {
     ["live-or-restart", { cause: "rebalance", from: 2, why: "to even out" }, "run"],
   ] as const)("is moved on request only by a restart: %s, %o", (move, purpose, order) => {
     const master = blocked({ move });
-    for (const host of master.hosts.values()) host.change.features = ["vm-rules"];
     master.advance(ALL);
     master.input({ kind: "move", vm: "a", to: 3, ...(purpose && { purpose }) });
     master.advance(ALL, 3_000_000);

@@ -289,7 +289,7 @@ describe("a new master", () => {
     expect(master.orderTo(3)).toMatchObject({ kind: "incoming", placement: TARGET, from: 2 });
   });
 
-  it("ends one that the target does not have, or whose source is of a released version", () => {
+  it("ends one that the target does not have, or whose source does not report its target", () => {
     for (const master of [
       found({ copies: [migrating] }, []),
       found({ copies: [instance({ state: "migrating" })] }),
@@ -396,7 +396,7 @@ describe("a VM with a passed-through host CPU", () => {
     }
   });
 
-  it("is offered to a host of a released version, whose CPU the source then queries", () => {
+  it("is offered to a host that has not reported its CPU yet, which the source then checks", () => {
     const master = cluster(otherModel, undefined);
     drain(master, [2]);
     master.advance(ALL);

@@ -8,7 +8,6 @@ import { described } from "./support/readers.ts";
 
 const DATA: ImageUse = { target: "sda", source: "nbd:data", access: "alone", ids: ["nbd:data@san"] };
 const ATTACHED = { ...DATA, target: "sdb" };
-const FEATURES = { features: ["open-disks"] };
 const ALL = [1, 2, 3];
 const STOPPED = record({ released: { to: null } });
 
@@ -19,8 +18,8 @@ const holder = (change: Partial<VmRecord> = {}) =>
 function bench({ mine = DATA, theirs = ATTACHED, b = holder(), a = STOPPED } = {}) {
   const master = new MasterBench();
   master.input({ kind: "images", added: { a: [mine], "a-": [], b: [], "b+": [theirs] }, removed: [] });
-  master.hosts.set(2, { copies: a.released === null ? [instance()] : [], records: [a], change: FEATURES });
-  master.hosts.set(3, { copies: [instance({ vm: "b" })], records: [b], change: FEATURES });
+  master.hosts.set(2, { copies: a.released === null ? [instance()] : [], records: [a], change: {} });
+  master.hosts.set(3, { copies: [instance({ vm: "b" })], records: [b], change: {} });
   return master;
 }
 
@@ -47,7 +46,7 @@ describe("a VM whose disk another VM has open", () => {
     expect(reasonOf(master)).toMatch(/nbd:data.*run on node 3: virsh detach-disk b sdb$/);
     expect(planWithout(master.state, [], master.nowUs).left).toMatchObject([{ vm: "a" }]);
     const detached = holder({ revision: 2, started: { definition: "b", gated: true } });
-    master.hosts.set(3, { copies: [instance({ vm: "b" })], records: [detached], change: FEATURES });
+    master.hosts.set(3, { copies: [instance({ vm: "b" })], records: [detached], change: {} });
     master.advance(ALL);
     expect(master.runsAt()).toHaveLength(1);
   });
@@ -80,24 +79,18 @@ describe("a VM whose disk another VM has open", () => {
       const file = { ...DATA, ids: [], path: "/dev/vg0/data" };
       const master = bench({ mine: { ...file, ids: isReplicated ? ["copy"] : [], isReplicated } });
       const unmanaged = [{ domain: "other", images: [file] }];
-      master.hosts.set(2, { copies: [], records: [STOPPED], change: { ...FEATURES, unmanaged } });
+      master.hosts.set(2, { copies: [], records: [STOPPED], change: { unmanaged } });
       expect(started(master).blockedFor() === "VM_DISK_IN_USE").toBe(isConflict);
     },
   );
-
-  it("is told to stop the other VM if that runs on an older version, which would not notice a detach", () => {
-    const master = bench();
-    master.hosts.set(3, { copies: [instance({ vm: "b" })], records: [holder()], change: {} });
-    expect(reasonOf(started(master))).toMatch(/: quorate vm stop b$/);
-  });
 
   it("waits while the other VM is between two hosts in a live migration", () => {
     const master = bench();
     const target = { term: 1, number: 6 };
     const released = holder({ started: null, released: { to: target, ranWith: "b+" } });
     const arrived = instance({ vm: "b", state: "incoming-complete", placement: target });
-    master.hosts.set(3, { copies: [], records: [released], change: FEATURES });
-    master.hosts.set(1, { copies: [arrived], records: [], change: FEATURES });
+    master.hosts.set(3, { copies: [], records: [released], change: {} });
+    master.hosts.set(1, { copies: [arrived], records: [], change: {} });
     expect(started(master).blockedFor()).toBe("VM_DISK_IN_USE");
   });
 
@@ -131,7 +124,7 @@ describe("a VM whose disk another VM has open", () => {
   it("is not started together with a VM that has the same disk in its definition", () => {
     const master = bench();
     const twin = holder({ definition: "b+", started: null, released: { to: null } });
-    master.hosts.set(3, { copies: [], records: [twin], change: FEATURES });
+    master.hosts.set(3, { copies: [], records: [twin], change: {} });
     started(master);
     expect(master.runsAt()).toHaveLength(1);
     expect(master.state.blocked["b"]?.message).toMatch(/: quorate vm stop a$/);

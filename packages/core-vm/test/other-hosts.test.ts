@@ -72,11 +72,10 @@ describe("a VM has no other host", () => {
     expect(planWithout(master.state, [2], master.nowUs).placed).toEqual([]);
   });
 
-  it("when all others lack something, unless that is no obstacle", () => {
+  it("when all others lack something", () => {
     const master = withRunningVm();
     master.input({ kind: "lacks", lacks: { a: [{ what: "br0", nodes: [1, 3] }] } });
     expect(stuck(master)).toMatchObject([{ vms: ["a"] }]);
-    expect(described(master, () => false).noOtherHost).toEqual([]);
   });
 
   it("not because of its together group, which fails over with it", () => {

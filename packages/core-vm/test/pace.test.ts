@@ -12,7 +12,6 @@ function settledMaster(hosts: number, vmsPerHost: number) {
   const master = masterOf({ hosts: Array.from({ length: hosts }, () => 100_000), vms });
   const counter = { reads: 0 };
   for (const host of master.hosts.values()) {
-    host.change.features = ["unchanged-messages"];
     for (const each of host.records)
       Object.defineProperty(each, "wanted", {
         enumerable: true,
@@ -38,13 +37,6 @@ describe("the master", () => {
     const { master, counter } = settledMaster(8, 10);
     master.advance(master.members, 3_000_000);
     expect([counter.reads, [...new Set(master.effects)]]).toEqual([0, ["statement-unchanged"]]);
-  });
-
-  it("repeats the body to a host of an older version", () => {
-    const master = withRunningVm();
-    master.effects = [];
-    master.advance([1, 2, 3]);
-    expect([...new Set(master.effects)]).toEqual(["statement"]);
   });
 
   it("acts on the changes of all hosts in one pass, whose cost grows with the VMs and not with the hosts", () => {

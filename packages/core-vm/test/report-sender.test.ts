@@ -50,11 +50,6 @@ describe("a report", () => {
       host.run(master.nowUs - host.nowUs);
       return mayAbridgeReport(host.state, master.state, master.nowUs);
     };
-    const upgrade = (node: number) =>
-      master.hosts.set(node, { copies: [], records: [], change: { features: ["unchanged-messages"] } });
-    [1, 2].forEach(upgrade);
-    expect(isAbridged([1, 2, 3])).toBe(false);
-    upgrade(3);
     expect([isAbridged([1, 2, 3]), isAbridged([1, 2])]).toEqual([true, false]);
     master.fence(3);
     expect(isAbridged([1, 2])).toBe(true);

@@ -5,7 +5,6 @@ import {
   receivedCode,
   type Replication,
   replicatedStorage,
-  VM_FEATURES,
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
@@ -235,7 +234,7 @@ describe("a master", () => {
   });
 
   it("does not try to migrate a replicated VM, which it restarts on the other copy", () => {
-    const [storages, features] = [[replicatedStorage("0000abcd")], [...VM_FEATURES]];
+    const storages = [replicatedStorage("0000abcd")];
     const master = withLoss(WITHOUT_BRIDGE, { cutOff: ["vmbr0"] }, { storages });
     const copy = {
       replication: "0000abcd",
@@ -245,7 +244,7 @@ describe("a master", () => {
       stamp: null,
     } as const;
     const diskCopies = [{ ...copy, isPrimary: false, connection: "connecting" as const }];
-    Object.assign(master.hosts.get(3) ?? {}, { change: { diskCopies, features } });
+    Object.assign(master.hosts.get(3) ?? {}, { change: { diskCopies } });
     Object.assign(master.hosts.get(2) ?? {}, { change: { ...WITHOUT_BRIDGE, diskCopies } });
     expect(secondsUntilKilled(master)).toBe(11);
     expect(master.orderTo(2)).toMatchObject({ owner: 3 });

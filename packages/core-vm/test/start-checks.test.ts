@@ -1,15 +1,15 @@
 import type { ImageUse } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { instance, MasterBench, record, withRunningVm } from "./support/master-bench.ts";
-import { ALWAYS, described, readersOf } from "./support/readers.ts";
+import { described, readersOf } from "./support/readers.ts";
 
 describe("the checks of what would prevent a start", () => {
   it("are not repeated while hosts only repeat their reports", () => {
     const bench = withRunningVm();
     const { master } = readersOf(bench);
-    const { noOtherHost } = master.describe(ALWAYS);
+    const { noOtherHost } = master.describe();
     bench.advance([1, 2, 3]);
-    expect(master.describe(ALWAYS).noOtherHost).toBe(noOtherHost);
+    expect(master.describe().noOtherHost).toBe(noOtherHost);
   });
 
   it.each([true, false])(
@@ -17,13 +17,13 @@ describe("the checks of what would prevent a start", () => {
     (hasActed) => {
       const bench = withRunningVm();
       const { master } = readersOf(bench);
-      expect(master.describe(ALWAYS).noOtherHost).toEqual([]);
+      expect(master.describe().noOtherHost).toEqual([]);
       // As in a large cluster, where changes wait for their batch.
       Object.assign(bench.state.masterState?.pace ?? {}, { batchUs: 30_000 });
       bench.endsBatches = hasActed;
       bench.input({ kind: "lacks", lacks: { a: [{ what: "br0", nodes: [1, 3] }] } });
       expect(bench.state.masterState?.pace.status === "changed").toBe(!hasActed);
-      expect(master.describe(ALWAYS).noOtherHost).toMatchObject([{ vms: ["a"] }]);
+      expect(master.describe().noOtherHost).toMatchObject([{ vms: ["a"] }]);
     },
   );
 
@@ -46,9 +46,9 @@ describe("the checks of what would prevent a start", () => {
     bench.advance([1, 2]);
     Object.assign(bench.state.masterState?.table["b"] ?? {}, { state: { name: "stopped", owner: null } });
     const { master } = readersOf(bench);
-    expect(master.describe(ALWAYS).diskConflicts).toHaveLength(1);
+    expect(master.describe().diskConflicts).toHaveLength(1);
     bench.nowUs += 60_000_000;
     expect(described(bench).diskConflicts).toEqual([]);
-    expect(master.describe(ALWAYS).diskConflicts).toEqual([]);
+    expect(master.describe().diskConflicts).toEqual([]);
   });
 });

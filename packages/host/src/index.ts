@@ -50,7 +50,7 @@ export { prepareDefinition } from "./definition/prepare-definition.ts";
 export { readDefinition } from "./definition/read-definition.ts";
 export { imagePathsOf, isHostLocalDisk, rawFilesOf } from "./definition/read-disks.ts";
 export { memoryMibOf } from "./definition/running-size.ts";
-export { completeDefinition, needsConfinement } from "./definition/complete-definition.ts";
+export { completeDefinition } from "./definition/complete-definition.ts";
 export { couldBePortal, hasUnnamedServers, usesIscsi } from "./storage/iscsi/portals.ts";
 export { ownUserWarnings } from "./definition/own-user-warnings.ts";
 export { diskUsesOf, imageUsesOf } from "./definition/disk-identity.ts";

@@ -209,14 +209,8 @@ export type FaultKind =
   | { kind: "shutdown-slow"; node: NodeRef; forUs: number }
   /** The host's guests ignore the requests to shut down that they get in this time. */
   | { kind: "shutdown-ignored"; node: NodeRef; forUs: number }
-  /**
-   * The host's distributor and actuator restart as an older version, for good or until `forUs` has passed. It reports no
-   * features and ignores the cluster's records, and no gate holds the writes of its VMs on NFS. Otherwise it runs the
-   * present code, so it must not be master of VMs on NFS. Like `quorate upgrade`, this first ends the lease grace.
-   */
-  | { kind: "downgrade"; node: NodeRef; forUs?: number }
-  /** From now on there is no lease grace, as beside a host of an older version. */
-  | { kind: "end-grace" }
+  /** No master commits a lease grace from now on, as while a listed host has never reported. */
+  | { kind: "no-grace" }
   /** The SAN forgets the host's key. */
   | { kind: "key-lost"; node: NodeRef };
 

@@ -1,6 +1,5 @@
 import { describe, expect, it } from "vitest";
 import { commandGenerators } from "../src/generators/commands.ts";
-import { mixedVersions } from "../src/generators/mixed-versions.ts";
 import { runSeed } from "../src/run.ts";
 
 describe("commands through the cluster's records", () => {
@@ -17,13 +16,4 @@ describe("commands through the cluster's records", () => {
     const { faults } = await runSeed({ seed: 1, generator: "commands-rename" });
     expect(faults["vm-rename-committed"]).toBeGreaterThan(0);
   });
-
-  it.each(mixedVersions.map(({ name }) => name))(
-    "%s: an older host undoes no command, and its VMs fail over",
-    async (generator) => {
-      const { violations, faults } = await runSeed({ seed: 1, generator });
-      expect(violations).toEqual([]);
-      expect(faults["vm-command-committed"] ?? faults["expect-started"]).toBeGreaterThan(0);
-    },
-  );
 });

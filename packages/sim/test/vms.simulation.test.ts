@@ -56,7 +56,7 @@ describe("virtual machines in the simulated world", () => {
   it.each([...leaseGrace, ...ringZero, ...fullDiskCases, ...migrations])(
     "$name: $about",
     async ({ name }) => {
-      const nodes = ["grace-unlisted", "grace-downgraded"].includes(name) ? 5 : 3;
+      const nodes = name === "grace-unlisted" ? 5 : 3;
       const { violations, schedule } = await runSeed({ seed: 1, generator: name, nodes });
       expect(violations).toEqual([]);
       expect(schedule.actions.length).toBeGreaterThan(5);
@@ -78,7 +78,7 @@ describe("virtual machines in the simulated world", () => {
     "nbd-reset-start",
     "san-late-step",
     "nfs-hung-shutdown",
-    "nfs-older-owner",
+    "nfs-unheard-owner",
   ])(
     "%s: no write of an old instance arrives late, and the cluster recovers",
     async (generator) => {

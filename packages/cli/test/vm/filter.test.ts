@@ -3,7 +3,7 @@ import { HostNames, type ImageUse, type NodeId, type VmFilter } from "@quorate/c
 import { describeVms } from "@quorate/core-vm";
 import { type ClusterSpec, masterOf } from "@quorate/core-vm/test/layouts";
 import { type MasterBench, record } from "@quorate/core-vm/test/master-bench";
-import { ALWAYS, readersOf } from "@quorate/core-vm/test/readers";
+import { readersOf } from "@quorate/core-vm/test/readers";
 import {
   fetchNamedVms,
   groupLines,
@@ -67,7 +67,7 @@ function clusterOf(seed: number): MasterBench {
 }
 
 function ask(bench: MasterBench, filter?: VmFilter, readers = readersOf(bench)): VmKnowledge {
-  const { answer } = describeVms(readers, { filter, usesRecords: true, isObstacle: ALWAYS });
+  const { answer } = describeVms(readers, { filter, usesRecords: true });
   const sent = JSON.stringify({ ...answer, ok: true, report: null, obstacles: [], problems: [] });
   const own = JSON.parse(sent) as KnownVms;
   return { own, master: own };

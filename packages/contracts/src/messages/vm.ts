@@ -201,7 +201,7 @@ export const VmReportSchema = z.object({
   stopsCluster: z.boolean().optional(),
   /** The VMs whose start a libvirt tool waits for here. With `hasRun`, the tool has just ended the VM, as for a revert. */
   toolStarts: z.array(z.object({ vm: VmIdSchema, hasRun: z.boolean() })).optional(),
-  /** This host's processor. Released versions do not report it. */
+  /** This host's processor. It is missing until the host has read it. */
   processor: ProcessorSchema.optional(),
   /**
    * The VMs here that use the host's CPU model unchanged, and so can migrate only to a host with a compatible
@@ -210,7 +210,7 @@ export const VmReportSchema = z.object({
   hostCpuVms: z.array(VmIdSchema).optional(),
   /** The running VMs with a `host-model` CPU, grouped by the features that the host of their start has given them. */
   hostModels: z.array(z.object({ guestFlags: z.string(), vms: z.array(VmIdSchema) })).optional(),
-  /** The VMs here that libvirt would refuse to live-migrate. Released versions do not report them. */
+  /** The VMs here that libvirt would refuse to live-migrate. 1.1.0 does not report them. */
   migrationBlockers: z.array(z.object({ vm: VmIdSchema, why: z.string() })).optional(),
   /** The file systems here that are nearly full, and hold disks of running VMs or copies of replicated ones. */
   lowSpace: z.array(LowSpaceSchema).optional(),
@@ -234,13 +234,11 @@ export const VmReportSchema = z.object({
   diskCopies: z.array(CopyReportSchema).optional(),
   /** The epoch of the host's lease grace, once no gate is open under an earlier one. */
   graceEpoch: z.int().optional(),
-  /** This host is about to get a version that does not respect a lease grace. */
-  endsGrace: z.boolean().optional(),
-  /** This host hears one of an earlier version, or did until a moment ago. */
+  /** This host hears a host with the previous release, or did until a moment ago. */
   upgrading: z.boolean().optional(),
-  /** The entries of `VM_FEATURES` that this host's version supports. */
+  /** The `VM_FEATURES` of this host's version. */
   features: z.array(z.string()).optional(),
-  /** The digest of the host's `HostOffer`. Versions without offers omit it. */
+  /** The digest of the host's `HostOffer`. */
   offer: z.string().optional(),
   /** The revision of the host's `FirmwareIndex`. It is missing if the index is empty. */
   firmware: z.string().optional(),
@@ -336,7 +334,7 @@ export const VmAssignmentSchema = z.object({
   from: NodeIdSchema,
   to: NodeIdSchema,
   incarnation: z.int().min(0),
-  /** The master knows that the host is being stopped, and the orders cover every VM there. Older versions omit this. */
+  /** The master knows that the host is being stopped, and the orders cover every VM there. */
   clears: z.boolean().optional(),
   /** The marks that the host lacks, and those that a newer record has revoked. The host keeps all others. */
   marks: z.object({ add: z.array(UnprotectedMarkSchema), remove: z.array(UnprotectedMarkSchema) }).optional(),

@@ -47,8 +47,8 @@ export const VM_DECISIONS = {
   },
   VM_NO_LEASE_GRACE: {
     weight: "notable",
-    rule: "VMs outlast their host's lease only if every listed host has reported a version that waits for them, because any host may become master.",
-    otherwise: "Once that host runs this version or is removed, they run on for most of `relocate_after`.",
+    rule: "VMs outlast their host's lease only if every listed host has reported its version, because any host may become master and must then wait for them.",
+    otherwise: "Once that host has reported or is removed, they run on for most of `relocate_after`.",
   },
   VM_LEASE_LAPSED: {
     weight: "important",

@@ -25,7 +25,7 @@ export const UnmanagedDisksSchema = z.object({
   domain: z.string(),
   /** Missing until the domain's XML has been read. */
   images: z.array(ImageUseSchema).optional(),
-  /** Also missing from hosts before 1.1. */
+  /** Missing until the domain's XML has been read. */
   memoryMib: z.int().min(0).optional(),
 });
 export type UnmanagedDisks = z.infer<typeof UnmanagedDisksSchema>;

@@ -1,13 +1,17 @@
-/**
- * Features that hosts of an earlier version would break. Each switches on once all hosts report it, and `quorate upgrade`
- * refuses a package that lacks one which is in use. A released name is never removed.
- */
+/** The names by which a host announces what its version can do. */
 import { z } from "zod";
-import { type NodeId, WWID } from "../cluster-config.ts";
-import { replicationOfStorage } from "./replication.ts";
 
+/**
+ * The one feature switch: all behaviour since 1.1.0 that needs every host. `quorate upgrade` refuses a package without it
+ * while such behaviour is in use.
+ */
+export const SAFE_DEFAULTS = "safe-defaults";
+
+/**
+ * What a report and the package announce. This version reads only `SAFE_DEFAULTS`. 1.1.0 looks for all the other names,
+ * and treats a host that lacks one as too old for the cluster's records, the lease grace or a VM's storage.
+ */
 export const VM_FEATURES = [
-  /** A quorum stores the commands for VMs, and each host reads them from the cluster's records. */
   "cluster-records",
   "migration-control",
   "open-vswitch-gate",
@@ -19,24 +23,17 @@ export const VM_FEATURES = [
   "nfs-gate",
   "san-storage",
   "replicated-disks",
-  /** The settings that `vmRuleSettings` lists. */
   "vm-rules",
-  /** The host notices detached disks, and reports those of unmanaged domains. */
   "open-disks",
-  /** The host understands a report or an assignment that is repeated without its body. */
   "unchanged-messages",
-  /** `machines.libvirt_tools: follow`. */
   "libvirt-tools",
   "disk-holds",
   "vm-release",
   "migration-relay",
   "lease-grace",
-  /** The host live-migrates a paused VM, and keeps one paused that arrives. */
   "paused-migration",
-  /** All behaviour since 1.1.0 that needs every host. */
-  "safe-defaults",
+  SAFE_DEFAULTS,
 ] as const;
-export type VmFeature = (typeof VM_FEATURES)[number];
 
 export const FeatureInUseSchema = z.object({
   /** A string, because a later version may name features that this one does not know. */
@@ -48,21 +45,16 @@ export const FeatureInUseSchema = z.object({
 });
 export type FeatureInUse = z.infer<typeof FeatureInUseSchema>;
 
-/**
- * The feature that a host needs to fence the storage of this name, or null if every version can. The name decides,
- * because an older host keeps a record's `storages`, but drops every field that it does not know.
- */
-export function featureOfStorage(name: string): VmFeature | null {
-  if (/^[\d.]+(?::\d+)?:\//.test(name)) return "nfs-gate";
-  if (replicationOfStorage(name) !== null) return "replicated-disks";
-  return name.split("+").every((lun) => WWID.test(lun)) ? "san-storage" : null;
+interface Announcement {
+  readonly features?: readonly string[] | undefined;
 }
 
-/** The hosts among `nodes` that have not reported the feature, including those that have sent no report. */
-export function hostsWithout(
-  feature: VmFeature,
-  nodes: readonly NodeId[],
-  reports: Readonly<Record<NodeId, { readonly features?: readonly string[] | undefined }>>,
-): NodeId[] {
-  return nodes.filter((node) => reports[node]?.features?.includes(feature) !== true);
+/** Whether the host has reported that it runs this version or a later one. */
+export function hasSafeDefaults(report: Announcement | undefined): boolean {
+  return report?.features?.includes(SAFE_DEFAULTS) === true;
+}
+
+/** Whether the host has reported that it runs 1.1.0. Like `hasSafeDefaults`, it is false for a host without a report. */
+export function isPreviousRelease(report: Announcement | undefined): boolean {
+  return report !== undefined && !hasSafeDefaults(report);
 }

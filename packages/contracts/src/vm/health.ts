@@ -19,8 +19,8 @@ export const GuestHealthSchema = z.object({
 export type GuestHealth = z.infer<typeof GuestHealthSchema>;
 
 /**
- * What libvirt says about an instance beyond `running` or `paused`, to which older versions are limited. Its process exists
- * and may write in each of them.
+ * What libvirt says about an instance beyond `running` or `paused`. In each of these conditions its process exists
+ * and may write.
  * - `suspended`: the guest has put itself to sleep.
  * - `shutting-down`: the guest has ended, and libvirt is removing its process.
  * - `post-copy`: paused for good as the source of a post-copy migration, which Quorate never begins.

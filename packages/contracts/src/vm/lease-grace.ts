@@ -33,6 +33,3 @@ export type LeaseGrace = z.infer<typeof LeaseGraceSchema>;
 /** What one host may use. */
 export const HostGraceSchema = GraceTimesSchema.extend({ epoch: z.int().min(1) });
 export type HostGrace = z.infer<typeof HostGraceSchema>;
-
-/** The file in the run directory with which `quorate upgrade` announces a version that has no lease grace. */
-export const DOWNGRADE_MARKER = "downgrade";

@@ -44,7 +44,7 @@ export const OfferSummarySchema = z.object({
    */
   hosts: z.array(NodeIdSchema),
   lacking: z.array(UnmetRequirementSchema.extend({ vms: z.array(z.string()) })),
-  /** Hosts of an older version, and those that have not checked yet or cannot. */
+  /** The hosts that have not checked yet, or cannot. */
   unchecked: z.array(z.object({ nodes: z.array(NodeIdSchema), vms: z.array(z.string()) })),
 });
 export type OfferSummary = z.infer<typeof OfferSummarySchema>;

@@ -16,7 +16,7 @@ export const FencingNoteSchema = z.object({
   vm: z.string(),
   message: z.string(),
   remedy: z.string(),
-  /** The VM's host does not cut the VM off from every address, so a failover may not be safe. */
+  /** Only 1.1.0 sets this, beside a still older host. It stays because it is part of the API. */
   isUnconfined: z.boolean().optional(),
 });
 export type FencingNote = z.infer<typeof FencingNoteSchema>;

@@ -2,15 +2,15 @@
 import { z } from "zod";
 
 export const ProcessorSchema = z.object({
-  /** The model's name and a digest of its features. Released versions answer `machine-discover` with this text alone. */
+  /** The model's name and a digest of its features. */
   name: z.string(),
   /** Vendor, family and model number. It is missing where only the name is known. */
   model: z.string().optional(),
-  /** The kernel's feature flags, sorted and separated by blanks. See also `withPeersHostFlags`. */
+  /** The kernel's feature flags, sorted and separated by blanks. */
   flags: z.string().optional(),
   /**
-   * The features that libvirt can give a guest, in the same form but by libvirt's names. It is missing on ARM, until
-   * libvirt has answered, and in released versions.
+   * The features that libvirt can give a guest, in the same form but by libvirt's names. It is missing on ARM, and
+   * until libvirt has answered.
    */
   guestFlags: z.string().optional(),
 });
@@ -68,19 +68,6 @@ export function guestFlagsDifference(needed: string, { guestFlags, model }: Proc
     (flag) => !(hidesRegister && ARCH_CAPABILITIES.has(flag)),
   );
   return missing.length === 0 ? null : `cannot give a guest the processor features ${listed(missing)}`;
-}
-
-/**
- * A source or master of a released version requires all of the source's kernel flags on the target. While there is such a peer, a host
- * reports its peers' flags that no guest sees as its own, or it could take no guest from them after an upgrade of its kernel.
- */
-export function withPeersHostFlags(own: Processor, peers: readonly Processor[]): Processor {
-  if (own.flags === undefined || peers.every(({ guestFlags }) => guestFlags !== undefined)) return own;
-  const added = peers
-    .filter(({ name, model }) => name !== own.name && model === own.model)
-    .flatMap(({ flags }) => missingFrom(own.flags, flags).filter((flag) => HOST_FLAGS.has(flag)));
-  if (added.length === 0) return own;
-  return { ...own, flags: [...flagsOf(own.flags), ...new Set(added)].sort().join(" ") };
 }
 
 function missingFrom(offered: string | undefined, needed: string | undefined): string[] {

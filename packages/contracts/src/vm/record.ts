@@ -5,7 +5,7 @@ import { NodeIdSchema } from "../cluster-config.ts";
 import { MoveMarkSchema } from "./balancing.ts";
 import { DiskDoubtsSchema } from "./disk-doubts.ts";
 
-/** A VM's name in libvirt. Older versions reject blanks: see the feature `names-with-blanks`. */
+/** A VM's name in libvirt. */
 export const VmIdSchema = z.string().regex(/^[A-Za-z0-9](?:[A-Za-z0-9_.+ -]{0,61}[A-Za-z0-9_.+-])?$/);
 export type VmId = z.infer<typeof VmIdSchema>;
 
@@ -91,7 +91,7 @@ export const VmRecordSchema = z.object({
    * VM from the shared disk would lose those writes. Null or missing means that there is none.
    */
   snapshot: z.string().nullable().optional(),
-  /** The disks that may have their newest data in another image. Older versions drop this and the next three fields. */
+  /** The disks that may have their newest data in another image. 1.1.0 drops this and the next three fields. */
   diskDoubts: DiskDoubtsSchema.optional(),
   /** The last instance may have changed its disks without that being reported, so the next start examines their files. */
   mayBeStale: z.literal(true).optional(),
@@ -105,12 +105,12 @@ export const VmRecordSchema = z.object({
   firstNode: NodeIdSchema.optional(),
   /**
    * The VM is to run only if the libvirt tool that waits on its host starts it, and is stopped otherwise (ADR 93). The host
-   * removes this field once the record has the new instance's images. Older versions drop it.
+   * removes this field once the record has the new instance's images.
    */
   onlyByTool: z.literal(true).optional(),
   /**
    * `vm start` was given since an instance last ended. A host may have booted the guest and died before it reported that, so a
-   * managed save counts as stale (ADR 93). Older versions drop it.
+   * managed save counts as stale (ADR 93).
    */
   mayHaveBooted: z.literal(true).optional(),
   /** A command on that host is to have the disks of the stopped VM, which does not start meanwhile (ADR 79). */
@@ -120,14 +120,14 @@ export const VmRecordSchema = z.object({
    * keeps its placement until it ends, and is null if the VM was stopped.
    */
   handedBack: z.object({ process: z.string().nullable() }).optional(),
-  /** The VM's last move. Older versions drop it. */
+  /** The VM's last move. */
   moved: MoveMarkSchema.optional(),
   /**
    * The host of the guest's last run that has ended, and the most memory that the managed VMs there had together meanwhile. That
    * is 0 if the guest has never run, and missing if it was not noted. 1.1.0 drops the field.
    */
   lastRun: z.object({ node: NodeIdSchema, withMib: z.int().min(0).optional() }).optional(),
-  /** The last probe that the VM has passed on any host, as text. Older versions drop it. */
+  /** The last probe that the VM has passed on any host, as text. */
   passedProbe: z.string().optional(),
   /** Overrides `machines.relocate_after` for this VM. Null or missing: the cluster's value applies. */
   relocateAfterMs: z.int().min(0).nullable().optional(),
@@ -138,7 +138,7 @@ export const VmRecordSchema = z.object({
   gated: z.boolean(),
   /**
    * The VM was gated until a change outside Quorate, which no `vm define` has accepted since (ADR 92). It means nothing
-   * while the VM is gated. Older versions drop it.
+   * while the VM is gated.
    */
   failoverEnded: z.boolean().optional(),
   /**
@@ -148,8 +148,8 @@ export const VmRecordSchema = z.object({
   fencedByStorage: z.boolean().optional(),
   /**
    * Describes the instance under this placement, and is written before it starts. The VM's definition may have changed
-   * since, and applies from the next start. It is null or missing if nothing was started, or if an older version
-   * started it.
+   * since, and applies from the next start. It is null or missing if nothing was started, or if a release before
+   * 1.1.0 started it.
    */
   started: z
     .object({
@@ -184,7 +184,7 @@ export const VmRecordSchema = z.object({
     .optional(),
   /**
    * Whether the writer paused the guest because it had no lease. If so, it also resumes the guest, even in a later
-   * incarnation. Older versions omit this.
+   * incarnation. Records from before 1.1.0 may lack this.
    */
   suspended: z.boolean().optional(),
   /** The guest was paused outside Quorate when its live migration began, so the target pauses it again. */

@@ -46,7 +46,7 @@ export const StorageCatalogSchema = z.object({
   storages: z.array(UsedStorageSchema),
   /** The VMs whose definitions this host has not read yet, or cannot get. */
   unreadVms: z.array(z.string()),
-  /** The hosts of a released version that still report. They name only the storages that they cannot reach. */
+  /** Always empty. The commands of 1.1.0 reject an answer without this field. */
   olderHosts: z.array(z.object({ node: NodeIdSchema, gone: z.array(z.string()) })),
 });
 export type StorageCatalog = z.infer<typeof StorageCatalogSchema>;

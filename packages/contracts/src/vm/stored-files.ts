@@ -7,14 +7,11 @@ import { PlacementNameSchema, UnprotectedMarkSchema, VmIdSchema, VmRecordSchema 
 export const VmInventoryFileSchema = z.object({
   records: z.array(VmRecordSchema),
   marks: z.array(UnprotectedMarkSchema).optional(),
-  /**
-   * Records of forgotten VMs with blanks in their names. They are separate in the file only, because an older version
-   * would reject them in `records`.
-   */
+  /** Up to 1.1.0, the records of forgotten VMs with blanks in their names were stored here. They are read as `records`. */
   forgotten: z.array(VmRecordSchema).optional(),
-  /** The targets of live migrations that have no record yet. Older versions drop this. */
+  /** The targets of live migrations that have no record yet. */
   arrivals: z.array(z.object({ vm: VmIdSchema, placement: PlacementNameSchema })).optional(),
-  /** Every VM that relies on the armed watchdog has a record in this file. Older versions drop this. */
+  /** Every VM that relies on the armed watchdog has a record in this file. */
   coversWatchdog: z.boolean().optional(),
 });
 export type VmInventory = z.infer<typeof VmInventoryFileSchema>;

@@ -47,7 +47,7 @@ export const VerificationProgressSchema = z.object({
 });
 export type VerificationProgress = z.infer<typeof VerificationProgressSchema>;
 
-/** What a host reports beside its copy. A host that cannot compare copies reports none of it. */
+/** What a host reports beside its copy. */
 export const CopyVerificationSchema = z.object({
   /** A version that could leave holes in the copy has managed it since the last comparison. */
   isUnverified: z.boolean(),
@@ -69,7 +69,7 @@ export const VerificationSchema = z.object({
   differingBytes: z.int().optional(),
   progress: VerificationProgressSchema.optional(),
   failure: z.string().optional(),
-  /** The hosts that must be upgraded before the copies can be compared. */
+  /** Only 1.1.0 sets this, beside a still older host. It stays because it is part of the API. */
   olderHosts: z.array(NodeIdSchema).optional(),
 });
 export type Verification = z.infer<typeof VerificationSchema>;

@@ -213,8 +213,8 @@ function planRun(
 
 /**
  * Builds the record with which this host claims the VM. Changes that this host stored after the master read its record
- * are retained, and so is a watchdog guarantee in either record. A master of the released version omits the fields that
- * it does not know.
+ * are retained, and so is a watchdog guarantee in either record. A master with 1.1.0 omits the fields that it does not
+ * know.
  */
 function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): VmRecord {
   const own = facts.record;

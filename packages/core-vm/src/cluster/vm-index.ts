@@ -30,7 +30,6 @@ export interface VmIndex {
 }
 
 interface HostIndex {
-  readonly features: readonly string[];
   readonly records: ReadonlyMap<VmId, VmRecord>;
   readonly instances: ReadonlyMap<VmId, InstanceReport>;
   readonly marks: ReadonlyMap<VmId, UnprotectedMark>;
@@ -140,8 +139,8 @@ function assertIndex({ newest, names, at }: VmIndex, vms: readonly VmId[]): void
   }
 }
 
-function hostIndexOf({ records, copies, marks = [], features = [] }: VmReport): HostIndex {
-  return { features, records: byName(records), instances: byName(copies), marks: byName(marks) };
+function hostIndexOf({ records, copies, marks = [] }: VmReport): HostIndex {
+  return { records: byName(records), instances: byName(copies), marks: byName(marks) };
 }
 
 export function byName<Of extends { vm: VmId }>(all: readonly Of[]): ReadonlyMap<VmId, Of> {

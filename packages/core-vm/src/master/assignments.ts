@@ -66,8 +66,7 @@ export function repeatAssignments(context: RelocatorContext): void {
     const isDue = nowUs >= lastSent.sentAtUs + piggybackUs;
     wakeAt(context, (isDue ? nowUs : lastSent.sentAtUs) + timerUs);
     if (!isDue) continue;
-    const hasBody = isAdopted && report.features?.includes("unchanged-messages") === true;
-    send(context, node, { ...lastSent, sentAtUs: nowUs }, hasBody);
+    send(context, node, { ...lastSent, sentAtUs: nowUs }, isAdopted);
   }
 }
 

@@ -21,7 +21,7 @@ import { restartHint, unlikeHosts, whyUnlike } from "./migration-cpu.ts";
 import { markOf } from "./move-marks.ts";
 import { canReceive, goesLive, isMovable, isMovablePaused, targetOf } from "./move-targets.ts";
 import { candidateNodes, lacksDisk, lacksStorage, lacksWatchdog, planFor, planVmOf } from "./place.ts";
-import { instanceAt, isBackSoon, isHandingOver, isLeaving, isTooOld, managedVms } from "./queries.ts";
+import { instanceAt, isBackSoon, isHandingOver, isLeaving, managedVms } from "./queries.ts";
 import { whyNotRestarted } from "./restart-check.ts";
 import { isIn, type MasterState, type OwnedEntry, type RelocatorContext, type VmEntry } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
@@ -240,8 +240,6 @@ function whyNotMoved(
   if (lacksCopy(context, to, record)) return "that node has no current copy of the VM's disks";
   if (lacksStorage(context, to, record)) return "that node cannot reach the VM's storage";
   if (lacksWatchdog(context, to, record)) return "that node lacks the watchdog that it needs";
-  if (isTooOld(context.known, to, record))
-    return "that node runs an older version, which cannot fence the VM's storage";
   const notLive = goesLive(entry, record)
     ? (whyNotMigratable(context, entry) ?? whyUnlike(context, entry, to))
     : null;

@@ -54,9 +54,7 @@ export function remedyOf(context: RelocatorContext, vm: VmId | null, overlap: Op
     return `Bring that host back, or switch it off and confirm it: quorate node confirm-off ${node}`;
   const first = vm === null ? "To end that," : `Define ${vm} without that disk, or`;
   if (user.kind === "unmanaged") return `${first} run on node ${node}: virsh shutdown ${name}`;
-  // An older version does not notice that a disk is detached.
-  const noticesDetach = context.known.at.get(node)?.features.includes("open-disks") === true;
-  if (noticesDetach && !isInDefinition(context, user, theirs))
+  if (!isInDefinition(context, user, theirs))
     return `${first} run on node ${node}: virsh detach-disk ${name} ${quotedForShell(theirs.target)}`;
   return `${first} stop ${user.name}: quorate vm stop ${name}`;
 }

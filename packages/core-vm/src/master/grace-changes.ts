@@ -1,6 +1,6 @@
 /**
- * Keeps the committed lease grace equal to what `relocate_after` allows (ADR 94). A shorter one takes two commits: the
- * first gives it to the hosts, and the second, once they have confirmed it, lets masters rely on it.
+ * Keeps the committed lease grace equal to what `relocate_after` allows (ADR 94). Shortening the grace takes two
+ * commits. The first sends the shorter grace to the hosts. Once they have confirmed it, the second lets masters rely on it.
  */
 import { type GraceTable, isSameJson, type LeaseGrace, type NodeId } from "@quorate/contracts";
 import { waitsUntil, wakeAt } from "@quorate/core-step";
@@ -31,17 +31,13 @@ export function reviseGrace(context: RelocatorContext): void {
 /** Names the hosts that keep the grace off, once for each master. */
 function explainMissingGrace(context: RelocatorContext, granted: GraceTable): void {
   const { state, masterState, known } = context;
-  const { config, cluster } = state;
+  const { config } = state;
   if (masterState.isGraceExplained === true || known.names.length === 0) return;
-  const nodes = config.nodes.filter((node) => !respectsGrace(context, node, granted));
+  const nodes = config.nodes.filter((node) => !isKnownHost(context, node, granted));
   if (nodes.length === 0 || graceFor(config.relocateAfterUs, config) === 0) return;
   if (waitsUntil(context, masterState.sinceUs + EXPLAIN_AFTER_US)) return;
   masterState.isGraceExplained = true;
-  const causes = nodes.map((node) => {
-    const report = cluster.reports[node];
-    if (report === undefined) return `node ${node} has not reported its version yet`;
-    return `node ${node} ${report.endsGrace === true ? "is about to be downgraded" : "runs an older version"}`;
-  });
+  const causes = nodes.map((node) => `node ${node} has not reported its version yet`);
   const message = `VMs do not run on through a short outage of their host, because ${causes.join(", and ")}.`;
   context.recordReason("VM_NO_LEASE_GRACE", message, { nodes: nodes.join(" ") });
 }
@@ -62,15 +58,12 @@ function usesNoEarlier(context: RelocatorContext, node: NodeId, epoch: number): 
     const settledUs = graceEndUs(context, node, null) + context.state.config.storageSettleUs;
     return hasGraceEnded(context, node, null) && !waitsUntil(context, settledUs);
   }
-  const report = reportOf(context, node);
-  return (
-    report !== null && (report.graceEpoch === epoch || report.features?.includes("lease-grace") !== true)
-  );
+  return reportOf(context, node)?.graceEpoch === epoch;
 }
 
 function wantedTable(context: RelocatorContext, granted: GraceTable): GraceTable {
   const { config } = context.state;
-  if (!config.nodes.every((node) => respectsGrace(context, node, granted))) return NO_GRACE;
+  if (!config.nodes.every((node) => isKnownHost(context, node, granted))) return NO_GRACE;
   const defaultUs = graceFor(config.relocateAfterUs, config);
   const vms = context.known.names.flatMap((vm) => {
     const record = context.known.newest.get(vm)?.record;
@@ -82,9 +75,7 @@ function wantedTable(context: RelocatorContext, granted: GraceTable): GraceTable
   return { nodes: config.nodes, defaultUs, vms: Object.fromEntries(vms) };
 }
 
-/** Any host may become master. One that this process has not heard is taken to have the version that it had before. */
-function respectsGrace({ state }: RelocatorContext, node: NodeId, granted: GraceTable): boolean {
-  const report = state.cluster.reports[node];
-  if (report === undefined) return granted.nodes.includes(node);
-  return report.features?.includes("lease-grace") === true && report.endsGrace !== true;
+/** Whether the host has reported to this process, or to the master that granted the present grace. */
+function isKnownHost({ state }: RelocatorContext, node: NodeId, granted: GraceTable): boolean {
+  return state.cluster.reports[node] !== undefined || granted.nodes.includes(node);
 }

@@ -4,7 +4,7 @@ import { restartHint } from "./migration-cpu.ts";
 import { isLeaving } from "./queries.ts";
 import type { RelocatorContext, VmEntry } from "./state.ts";
 
-/** Returns a clause, or null if the VM's host reports no blocker. Released versions report none. */
+/** Returns a clause, or null if the VM's host reports no blocker. 1.1.0 reports none. */
 export function whyNotMigratable(
   { state }: RelocatorContext,
   { vm, state: { owner } }: VmEntry,

@@ -17,7 +17,7 @@ interface CpuNeed {
   canJudge(target: Processor | undefined): boolean;
 }
 
-/** Undefined if the running VM does not depend on a host's processor, or its host's version does not report that. */
+/** Undefined if the running VM does not depend on a host's processor, or its host has not reported that yet. */
 function needOf({ state }: RelocatorContext, { vm, state: { owner } }: VmEntry): CpuNeed | undefined {
   const { processor, hostCpuVms, hostModels } =
     (owner === null ? undefined : state.cluster.reports[owner]) ?? {};
@@ -51,8 +51,8 @@ export function unlikeHosts(context: RelocatorContext, entry: VmEntry): Readonly
 }
 
 /**
- * Restricts a VM's placement to the hosts that a live migration may go to. A host of a released version reports too
- * little of its CPU and ranks last: the source or libvirt refuses it before any memory is sent, unless it is compatible.
+ * Restricts a VM's placement to the hosts that a live migration may go to. A host that has not reported enough
+ * of its CPU ranks last. If it is incompatible, the source or libvirt refuses the migration before any memory is sent.
  */
 export function forLiveMigration(context: RelocatorContext, entry: VmEntry, vm: PlanVm): PlanVm {
   const need = needOf(context, entry);

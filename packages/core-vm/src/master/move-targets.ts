@@ -1,19 +1,11 @@
 /** Chooses and checks the host to which a running VM moves. */
-import { hostsWithout, type NodeId, rulesOf, type VmId, type VmRecord } from "@quorate/contracts";
+import { type NodeId, rulesOf, type VmId, type VmRecord } from "@quorate/contracts";
 import { runsOnLocalDisk } from "../placement.ts";
 import type { PlanPolicy, PlanVm } from "../planner/planner.ts";
 import { notMigratableReason, whyNotMigratable } from "./migration-blockers.ts";
 import { forLiveMigration, withProcessors } from "./migration-cpu.ts";
 import { candidateNodes, isFreeBut, lacksStorage, lacksWatchdog, planFor, planVmOf } from "./place.ts";
-import {
-  instanceAt,
-  isBackSoon,
-  isFenced,
-  isLeaving,
-  isSameInstance,
-  isTooOld,
-  managedVms,
-} from "./queries.ts";
+import { instanceAt, isBackSoon, isFenced, isLeaving, isSameInstance, managedVms } from "./queries.ts";
 import type { OwnedEntry, RelocatorContext, VmEntry } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 
@@ -94,7 +86,6 @@ export function canReceive(
   const candidate = candidateNodes(context).some(({ node }) => node === target);
   if (!candidate || entry.state.owner === null) return false;
   if (lacksStorage(context, target, record) || lacksWatchdog(context, target, record)) return false;
-  if (isTooOld(context.known, target, record)) return false;
   return isFreeBut(context, entry.vm, record, [entry.state.owner]);
 }
 
@@ -113,12 +104,8 @@ export function isMovablePaused(context: RelocatorContext, entry: OwnedEntry, re
   if (instance.pausedBy !== undefined || instance.condition !== undefined) return false;
   if (record.wanted !== "running" || record.move === "restart") return false;
   if (runsOnLocalDisk(record) || record.unprotected !== undefined) return false;
-  const { members } = context.quorumStatus;
-  return (
-    members.includes(entry.state.owner) &&
-    !isBackSoon(context, entry.state.owner) &&
-    hostsWithout("paused-migration", members, context.state.cluster.reports).length === 0
-  );
+  const { owner } = entry.state;
+  return context.quorumStatus.members.includes(owner) && !isBackSoon(context, owner);
 }
 
 /** Whether the VM should run, and does so under its owner's lease. */

@@ -33,7 +33,6 @@ import {
   holdsNone,
   isFenced,
   isLeaving,
-  isTooOld,
   needsNoMoreProof,
   newestRecord,
   reportOf,
@@ -282,7 +281,6 @@ export function planVmOf(
     (node) =>
       !lacksStorage(context, node, record) &&
       !lacksWatchdog(context, node, record) &&
-      !isTooOld(context.known, node, record) &&
       !lacksNetwork(context, node, entry),
   );
   const isBound = record.storage === "local" || record.onlyByTool === true;
@@ -386,7 +384,6 @@ export function explainNoHost(context: RelocatorContext, vm: VmId, message: stri
   const silent = members.filter((node) => reportOf(context, node)?.hypervisorSilent === true);
   const diskless = members.filter((node) => lacksDisk(context, node));
   const unwatched = candidates.filter((node) => record !== undefined && lacksWatchdog(context, node, record));
-  const older = candidates.filter((node) => record !== undefined && isTooOld(context.known, node, record));
   const notes = [
     ...without.map((node) => `Node ${node} cannot reach the VM's storage.`),
     ...copyless.map((node) => `Node ${node} has no current copy of its disks.`),
@@ -394,7 +391,6 @@ export function explainNoHost(context: RelocatorContext, vm: VmId, message: stri
     ...diskless.map((node) => `The disk of node ${node} is not writable.`),
     ...members.filter((node) => isLeaving(context, node)).map((node) => `Node ${node} is being stopped.`),
     ...unwatched.map((node) => `Node ${node} lacks the watchdog that it needs.`),
-    ...older.map((node) => `Node ${node} runs an older version, which cannot fence the VM's storage.`),
   ];
   return ["VM_NO_ROOM", [message, ...notes].join(" ")];
 }

@@ -12,12 +12,11 @@ import {
   holdsNone,
   isFenced,
   needsNoMoreProof,
-  isGatedEverywhere,
   knownVms,
   mayBeBooting,
   newestRecord,
 } from "./queries.ts";
-import { FIRST_PLACEMENT } from "../placement.ts";
+import { FIRST_PLACEMENT, isGated } from "../placement.ts";
 import { isAwaited } from "./wait-reasons.ts";
 import { waitsUntil, wakeAt, backOffUs } from "@quorate/core-step";
 
@@ -108,7 +107,7 @@ function hostsInTheWay(context: RelocatorContext): Map<NodeId, VmId[]> {
     const newest = newestRecord(context, vm);
     const entry = context.masterState.table[vm];
     if (newest === null || newest.record.wanted !== "running") continue;
-    if (isGatedEverywhere(context, newest.record)) continue;
+    if (isGated(newest.record)) continue;
     if (entry !== undefined && entry.state.owner !== null && !isFenced(context, entry.state.owner)) continue;
     // The VM keeps running on a host that is expected back. A power-off would end it and all other VMs there.
     if (isAwaited(context, newest)) continue;

@@ -1,7 +1,6 @@
 import {
   CLOCK_RATE_ERROR,
   comparePlacements,
-  featureOfStorage,
   type InstanceReport,
   type NodeId,
   type PlacementName,
@@ -81,25 +80,6 @@ export function isFenced(context: RelocatorContext, node: NodeId): boolean {
   return fence === undefined ? isRemoved(context, node) : fence.verdict === "yes";
 }
 
-/**
- * Whether the host's newest report is of a version that would run the VM without fencing its storage. Such a host may
- * have done so as master, or under a record that still says `gated`. A host that has never reported does not count,
- * or no such VM could start after a power failure that one host does not survive.
- */
-export function isTooOld({ at }: VmIndex, node: NodeId, { storages }: VmRecord): boolean {
-  const features = at.get(node)?.features;
-  if (features === undefined) return false;
-  return storages.some((storage) => {
-    const needed = featureOfStorage(storage);
-    return needed !== null && !features.includes(needed);
-  });
-}
-
-/** Whether an expired lease alone fences the VM, on whichever host it may run. */
-export function isGatedEverywhere({ known, nodes }: RelocatorContext, record: VmRecord): boolean {
-  return isGated(record) && !nodes.some((node) => isTooOld(known, node, record));
-}
-
 /** Whether the host is fenced for this particular VM, whose lease grace has ended too. */
 export function isFencedFor(context: RelocatorContext, node: NodeId, record: VmRecord | null): boolean {
   if (!needsNoMoreProof(context, node, record)) return false;
@@ -113,14 +93,14 @@ function isFencedByProof(context: RelocatorContext, node: NodeId, record: VmReco
 }
 
 /**
- * Whether the host is fenced for the VM, or will be when the lease grace ends. A VM that is not gated needs proof that the host is off or was
- * reset; an unprotected VM, or one for which the host is too old, needs proof that it is off.
+ * Whether the host is fenced for the VM, or will be when the lease grace ends. A VM that is not gated needs proof that
+ * the host is off or was reset, and an unprotected VM needs proof that the host is off.
  */
 export function needsNoMoreProof(context: RelocatorContext, node: NodeId, record: VmRecord | null): boolean {
   if (!isFenced(context, node)) return false;
   if (record === null || context.masterState.proofs[node] !== undefined) return true;
   if (unprotectedOn(context, record.vm) === node) return false;
-  if (isGated(record) && !isTooOld(context.known, node, record)) return true;
+  if (isGated(record)) return true;
   // A removed host matters only for the VMs whose newest record it holds.
   if (isRemoved(context, node) && newestRecord(context, record.vm)?.node !== node) return true;
   const atUs = resetAtUs(context, node, record.vm);
@@ -133,7 +113,7 @@ const WATCHDOG_GRAIN_US = 1_000_000;
 /**
  * Returns the time by which the watchdog has certainly reset a fenced host that ran this VM (ADR 21). It returns null
  * if no reset can be relied on: the host is not fenced, does not hold the VM's newest record, gave no watchdog
- * guarantee or has reported the watchdog lost, is too old for the VM, or the VM is unprotected there.
+ * guarantee or has reported the watchdog lost, or the VM is unprotected there.
  *
  * The last feed was decided under the lease, at most a token after the fence, whichever report caused the fence. It may
  * be carried out just before the watchdog expires. The exit of the process that holds the device feeds it once more,
@@ -148,7 +128,7 @@ export function resetAtUs(context: RelocatorContext, node: NodeId, vm: VmId): nu
   const newest = newestRecord(context, vm);
   const fence = quorumStatus.fences.find((each) => each.node === node);
   if (newest?.node !== node || newest.record.watchdogUs === undefined) return null;
-  if (unprotectedOn(context, vm) === node || isTooOld(context.known, node, newest.record)) return null;
+  if (unprotectedOn(context, vm) === node) return null;
   if (fence?.verdict !== "yes" || fence.atUs === null) return null;
   const instance = context.known.at.get(node)?.instances.get(vm);
   if (instance?.unguarded === true) return null;
@@ -211,11 +191,11 @@ export function forecastContext(state: ActiveMasterState, nowUs: number): Reloca
 
 /**
  * Returns the hosts that may run a VM without a lease: those with the newest, unreleased record of a VM that is not
- * gated or for which they are too old, and those that a mark names.
+ * gated, and those that a mark names.
  */
 export function ungatedHolders(known: VmIndex): NodeId[] {
   const ungated = [...known.newest.values()].filter(
-    ({ node, record }) => record.released === null && (!isGated(record) || isTooOld(known, node, record)),
+    ({ record }) => record.released === null && !isGated(record),
   );
   return [...ungated, ...known.marks.values()].map(({ node }) => node);
 }
@@ -319,9 +299,7 @@ export function knownVms({ known, masterState }: RelocatorContext): readonly VmI
 export function settledAtUs(context: RelocatorContext, vm: VmId): number {
   let untilUs = 0;
   const newest = newestRecord(context, vm);
-  const gated =
-    (newest === null || isGatedEverywhere(context, newest.record)) &&
-    unprotectedOn(context, vm) === undefined;
+  const gated = (newest === null || isGated(newest.record)) && unprotectedOn(context, vm) === undefined;
   for (const { node, verdict, atUs } of context.quorumStatus.fences) {
     if (verdict !== "yes" || atUs === null || holdsNone(context, node, vm)) continue;
     // A VM that is not gated may have written until the host was switched off or reset, not only until its lease ended.

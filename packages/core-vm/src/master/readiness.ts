@@ -25,9 +25,8 @@ function isReady(context: RelocatorContext, vm: VmId): boolean {
   if (instance?.state !== "running" && instance?.state !== "migrating") return false;
   if (instance.condition !== undefined) return false;
   if (instance.health !== undefined) return instance.health.state === "ready";
-  // A host reports no health before its first probe. An older version never does.
-  const isProbed = rulesOf(context.state.config.policy.rules, vm)?.probe !== undefined;
-  return !isProbed || context.known.at.get(entry.state.owner)?.features.includes("vm-rules") !== true;
+  // A host reports no health before its first probe.
+  return rulesOf(context.state.config.policy.rules, vm)?.probe === undefined;
 }
 
 /** Returns the managed VMs in this VM's `after` that are not ready, including those that are stopped on purpose. */
@@ -39,7 +38,7 @@ export function missingDependencies(context: RelocatorContext, vm: VmId): VmId[]
   });
 }
 
-/** Returns those of them that should run, and so are worth waiting for. */
+/** Returns the missing dependencies that should run, and so are worth waiting for. */
 export function unreadyDependencies(context: RelocatorContext, vm: VmId): VmId[] {
   return missingDependencies(context, vm).filter(
     (each) => newestRecord(context, each)?.record.wanted === "running",

@@ -1,5 +1,5 @@
 /** A VM that works is shut down for a restart only if it could start again. */
-import { type PlacementName, quotedForShell, type VmId } from "@quorate/contracts";
+import { hasSafeDefaults, type PlacementName, quotedForShell, type VmId } from "@quorate/contracts";
 import { guestMemoryMib } from "../agent/host-memory.ts";
 import { samePlacement } from "../placement.ts";
 import type { PlanVm } from "../planner/planner.ts";
@@ -53,7 +53,7 @@ export function whyNoStart(
   const vm = { ...planVmOf(context, entry, newest, true), ...lastRunOf(context, newest) };
   // The release will note at least the memory that the host's VMs have now.
   const report = reportOf(context, entry.state.owner);
-  if (report?.features?.includes("safe-defaults") === true) vm.ranWithMib = guestMemoryMib(report.records);
+  if (report !== null && hasSafeDefaults(report)) vm.ranWithMib = guestMemoryMib(report.records);
   const reason = planFor(context, [vm, ...waiting]).left.get(entry.vm);
   return reason === undefined ? null : `it could not be started again (${reason.message.replace(/\.$/, "")})`;
 }

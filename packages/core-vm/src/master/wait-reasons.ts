@@ -10,15 +10,7 @@ import { isDesiredRead, waitsForDesired } from "./start-blockers/records.ts";
 import { awaitedHosts, waitForHost } from "./relocate-after.ts";
 import { block, type RelocatorContext } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
-import {
-  isFenced,
-  isRemoved,
-  isTooOld,
-  needsNoMoreProof,
-  newestRecord,
-  reportOf,
-  resetAtUs,
-} from "./queries.ts";
+import { isFenced, isRemoved, needsNoMoreProof, newestRecord, reportOf, resetAtUs } from "./queries.ts";
 import { waitsUntil } from "@quorate/core-step";
 
 export function waitFor(context: RelocatorContext, vm: VmId, node: NodeId, member: boolean): void {
@@ -96,10 +88,7 @@ export function waitForHolders(context: RelocatorContext, vm: VmId, holders: rea
     const how = `If that host is off, confirm it to have the VM started elsewhere: ${confirm}`;
     return wait("VM_NEEDS_HUMAN", what, how);
   }
-  const what =
-    own !== undefined && isTooOld(context.known, node, own)
-      ? `${vm} may still run on node ${node}, which is unreachable and has an older version that cannot fence the VM's storage.`
-      : `${vm} may still run on node ${node}, which is unreachable, and Quorate cannot cut it off there.`;
+  const what = `${vm} may still run on node ${node}, which is unreachable, and Quorate cannot cut it off there.`;
   if (resetUs !== null) {
     const fencedAtUs = context.quorumStatus.fences.find((each) => each.node === node)?.atUs ?? resetUs;
     const seconds = Math.ceil((resetUs - fencedAtUs) / 1_000_000);

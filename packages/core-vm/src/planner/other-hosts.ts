@@ -4,15 +4,12 @@ import { lacksCopy } from "../master/disk-copies.ts";
 import { candidateNodes, fixedVms, lacksStorage, lacksWatchdog, planVmOf } from "../master/place.ts";
 import { objectionsWithoutOwnHost, type PlanNode, type PlanVm } from "./planner.ts";
 import type { RelocatorContext } from "../master/state.ts";
-import { isTooOld, managedVms } from "../master/queries.ts";
+import { managedVms } from "../master/queries.ts";
 import { managedAmong, type VmSelection } from "../master/query-context.ts";
 
 const HOSTS_TRIED_FIRST = 3;
 
 type Managed = ReturnType<typeof managedVms>[number];
-
-/** Whether something that a host lacks prevents a start there. */
-export type ObstacleTest = (lack: { what: string }) => boolean;
 
 /**
  * Returns the VMs that no host but their own could start, grouped by the obstacles on the other hosts. Each VM is tried
@@ -20,7 +17,6 @@ export type ObstacleTest = (lack: { what: string }) => boolean;
  */
 export function vmsWithoutOtherHost(
   context: RelocatorContext,
-  isObstacle: ObstacleTest,
   vms: VmSelection,
 ): { why: string; remedy?: string; vms: VmId[] }[] {
   const selected = managedAmong(context, vms).filter(isChecked);
@@ -36,7 +32,7 @@ export function vmsWithoutOtherHost(
       .map((each) => {
         const isTried = names.has(each.entry.vm);
         const vm = planVmOf(context, each.entry, each.newest, true, isTried ? ids : []);
-        return { vm: { ...vm, lacks: (vm.lacks ?? []).filter(isObstacle) }, host: hostOf(each) };
+        return { vm, host: hostOf(each) };
       });
     const refused = objectionsWithoutOwnHost(nodes, fixed, asked, context.state.config.policy);
     return tried.flatMap((each) => {
@@ -93,7 +89,6 @@ function whyText(
     if (!objections.has(node)) return "not available";
     if (lacksCopy(context, node, record)) return "no current copy of its disks";
     if (lacksStorage(context, node, record)) return "no access to its storage";
-    if (isTooOld(context.known, node, record)) return "too old to fence its storage";
     return lacksWatchdog(context, node, record) ? "no watchdog for it" : objections.get(node);
   };
   const others = context.nodes.filter((node) => node !== host);

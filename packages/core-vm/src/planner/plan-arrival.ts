@@ -54,7 +54,7 @@ export function planArrival(state: RelocatorState, arrival: Arrival, nowUs: numb
       ...{ at: node, only: null, avoid: [] },
     }),
   );
-  // `hosts` has the unmanaged VMs already, also those of older hosts and those that this adoption will move.
+  // `hosts` includes the unmanaged VMs already, also those that this adoption will move.
   const nodes = candidateNodes(context)
     .filter(({ node }) => hosts.some((host) => host.node === node))
     .map((each) => ({ ...each, unmanagedMib: 0 }));

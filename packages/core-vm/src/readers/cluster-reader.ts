@@ -55,6 +55,11 @@ export class ClusterReader {
     return this.#states.relocator().cluster.desired;
   }
 
+  /** The other hosts on the node list from which this process has had no report at all. */
+  unheardHosts(): NodeId[] {
+    return this.nodes.filter((node) => node !== this.node && this.reports[node] === undefined);
+  }
+
   /** Returns the hosts whose last report is too old to show what runs there. */
   silentHosts(): NodeId[] {
     const nowUs = this.#states.nowUs();

@@ -4,7 +4,6 @@ import type { DesiredVms, StoredRecord } from "../cluster/cluster-vms.ts";
 import { isDone, withDesired } from "../desired.ts";
 import { forgottenVms } from "../forgotten.ts";
 import { entriesAmong, type VmSelection } from "../master/query-context.ts";
-import type { ObstacleTest } from "../planner/other-hosts.ts";
 import { askedVms, groupsOf, reportAbout, type VmReaders, withRelatedVms } from "./vm-filter.ts";
 
 interface DescribeOptions {
@@ -12,18 +11,17 @@ interface DescribeOptions {
   readonly filter: VmFilter | undefined;
   /** Whether this host has read the cluster's records. */
   readonly usesRecords: boolean;
-  readonly isObstacle: ObstacleTest;
 }
 
 /** `vms` and `newest` are the VMs in the answer and their records, for the parts that the caller adds. */
-export function describeVms(readers: VmReaders, { filter, usesRecords, isObstacle }: DescribeOptions) {
+export function describeVms(readers: VmReaders, { filter, usesRecords }: DescribeOptions) {
   const { cluster, master, inventory } = readers;
   const asked = filter === undefined ? undefined : askedVms(readers, filter);
   const vms = asked === undefined ? undefined : withRelatedVms(readers, asked);
   const newest = vms === undefined ? inventory.all() : [...vms].flatMap((vm) => inventory.find(vm) ?? []);
   const { desired, saved } = commandsAmong(readers, vms);
   const answer = {
-    ...master.describe(isObstacle, vms),
+    ...master.describe(vms),
     silent: cluster.silentHosts(),
     reports: filter?.withoutReports === true ? [] : reportsAbout(readers, vms, newest),
     recorded: usesRecords ? recordedVms(desired, saved) : undefined,

@@ -7,7 +7,6 @@ import { queryContext, type VmSelection } from "../master/query-context.ts";
 import { whyNotRestarted } from "../master/restart-check.ts";
 import type { RelocatorState } from "../master/state.ts";
 import type { VmState } from "../master/vm-state.ts";
-import type { ObstacleTest } from "../planner/other-hosts.ts";
 import { type Arrival, planArrival } from "../planner/plan-arrival.ts";
 import { planCutOff, type SupposedLoss } from "../planner/plan-cut-off.ts";
 import { planDrain } from "../planner/plan-drain.ts";
@@ -66,12 +65,12 @@ export class MasterReader {
     return entries.filter(({ state }) => state.owner === node).map(({ vm }) => vm);
   }
 
-  /** The master's part of the answer to `machines`. `isObstacle` is part of a cache key, so it should be a constant. */
-  describe(isObstacle: ObstacleTest, vms?: VmSelection) {
+  /** The master's part of the answer to `machines`. */
+  describe(vms?: VmSelection) {
     const [state, nowUs] = [this.#states.relocator(), this.#states.nowUs()];
     return {
       ...describeMaster(state, nowUs, vms),
-      ...this.#startChecks.check(state, nowUs, isObstacle, vms),
+      ...this.#startChecks.check(state, nowUs, vms),
     };
   }
 

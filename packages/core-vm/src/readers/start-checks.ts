@@ -2,7 +2,7 @@ import type { DiskConflict } from "@quorate/contracts";
 import { diskConflicts } from "../master/disk-conflicts.ts";
 import { queryContext, type VmSelection } from "../master/query-context.ts";
 import type { RelocatorContext, RelocatorState } from "../master/state.ts";
-import { type ObstacleTest, vmsWithoutOtherHost } from "../planner/other-hosts.ts";
+import { vmsWithoutOtherHost } from "../planner/other-hosts.ts";
 
 /** Both are missing on a node that is not master. */
 interface Checked {
@@ -11,9 +11,8 @@ interface Checked {
 }
 
 interface Cache {
-  /** The index of the disks belongs to it. Its `wakeAtUs` is the earliest end of the waits that the checks have met. */
+  /** Holds the index of the disks. Its `wakeAtUs` is the earliest end of the waits that the checks have found. */
   readonly context: RelocatorContext;
-  readonly isObstacle: ObstacleTest;
   ofAll?: Checked;
 }
 
@@ -24,30 +23,30 @@ interface Cache {
 export class StartChecks {
   #cache: Cache | undefined;
 
-  check(state: RelocatorState, nowUs: number, isObstacle: ObstacleTest, vms: VmSelection): Checked {
+  check(state: RelocatorState, nowUs: number, vms: VmSelection): Checked {
     const context = queryContext(state, nowUs);
     const cached = this.#cache;
     this.#cache = undefined;
     if (context === null) return {};
     const { table, pace } = context.masterState;
-    if (pace.status === "changed") return checkWith({ context, isObstacle }, vms);
+    if (pace.status === "changed") return checkWith({ context }, vms);
     // Every pass makes a new table.
-    if (cached?.context.masterState.table === table && cached.isObstacle === isObstacle) {
+    if (cached?.context.masterState.table === table) {
       const checked = checkWith(cached, vms);
       this.#cache = cached;
       // This comes last, because a check of other VMs may meet a wait that has ended since the context was made.
       if (nowUs < cached.context.wakeAtUs) return checked;
     }
-    this.#cache = { context, isObstacle };
+    this.#cache = { context };
     return checkWith(this.#cache, vms);
   }
 }
 
 function checkWith(cache: Cache, vms: VmSelection): Checked {
-  const { context, isObstacle } = cache;
+  const { context } = cache;
   if (vms === undefined && cache.ofAll !== undefined) return cache.ofAll;
   const checked = {
-    noOtherHost: vmsWithoutOtherHost(context, isObstacle, vms),
+    noOtherHost: vmsWithoutOtherHost(context, vms),
     diskConflicts: diskConflicts(context, vms),
   };
   if (vms === undefined) cache.ofAll = checked;

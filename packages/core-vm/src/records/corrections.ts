@@ -1,5 +1,5 @@
 /** The corrections that a host makes to its own records, because what a definition allows depends on the configuration. */
-import { featureOfStorage, type VmRecord } from "@quorate/contracts";
+import { type VmRecord } from "@quorate/contracts";
 import type { VmHostInput } from "../agent/step.ts";
 
 type Relocatability = Pick<VmRecord, "storage" | "gated" | "fencedByStorage" | "snapshot">;
@@ -10,26 +10,12 @@ export function isCorrectable({ wanted, released }: VmRecord): boolean {
 }
 
 /** Returns the change that makes the record agree with what its definition allows now, or null if it does. */
-export function correctionOf(
-  record: VmRecord,
-  relocatability: Relocatability,
-  storages: string[],
-): Partial<VmRecord> | null {
+export function correctionOf(record: VmRecord, relocatability: Relocatability): Partial<VmRecord> | null {
   const agrees =
     relocatability.storage === record.storage &&
     relocatability.gated === record.gated &&
-    // An older host or master drops this field.
     (relocatability.fencedByStorage !== true || record.fencedByStorage === true);
-  return agrees ? null : { ...relocatability, ...afterOlderVersion(record, storages) };
-}
-
-/**
- * An older version ignores storage marks. It records such a VM as not gated, and perhaps with other storages, but leaves
- * `started.gated` set for an instance that it has started without a fence.
- */
-function afterOlderVersion({ gated, started }: VmRecord, storages: string[]): Partial<VmRecord> {
-  if (gated || storages.every((storage) => featureOfStorage(storage) === null)) return {};
-  return started == null ? { storages } : { storages, started: { ...started, gated: false } };
+  return agrees ? null : relocatability;
 }
 
 /** Returns the input that makes the change to this host's record. */

@@ -12,13 +12,10 @@ export interface ReportedCopy extends Pick<DiskCopy, "id" | "node"> {
 export function verificationOf(copies: readonly ReportedCopy[]): Verification | undefined {
   if (copies.every(({ report }) => report === undefined)) return undefined;
   const reported = copies.flatMap(({ report }) => report?.verification ?? []);
-  const olderHosts = copies.flatMap(({ node, report }) =>
-    report !== undefined && report.verification === undefined ? node : [],
-  );
   const results = reported.flatMap(({ last }) => (last !== undefined && isAbout(last, copies) ? last : []));
-  // The hosts store a result one after the other, so one of them may still have the one before.
+  // The hosts store a result one after the other, so one host may still report the previous result.
   const last = results.find(({ differingBytes }) => differingBytes > 0) ?? results[0];
-  const isUnverified = olderHosts.length > 0 || reported.some((each) => each.isUnverified);
+  const isUnverified = reported.some((each) => each.isUnverified);
   const otherwise = isUnverified ? "unverified" : last === undefined ? "new" : "equal";
   const progress = reported.find((each) => each.progress !== undefined)?.progress;
   const failure = reported.find((each) => each.failure !== undefined)?.failure;
@@ -27,7 +24,6 @@ export function verificationOf(copies: readonly ReportedCopy[]): Verification | 
     ...(last === undefined ? {} : { atMs: last.atMs, differingBytes: last.differingBytes }),
     ...(progress === undefined ? {} : { progress }),
     ...(failure === undefined ? {} : { failure }),
-    ...(olderHosts.length === 0 ? {} : { olderHosts }),
   };
 }
 
@@ -55,8 +51,7 @@ export function comparingHost(copies: readonly { node: NodeId }[]): NodeId {
 export function whyNotComparable(copies: readonly ReportedCopy[]): string | null {
   if (copies.length < 2) return "there is no second copy";
   for (const { node, report } of copies) {
-    if (report === undefined) return `node ${node} does not report its copy`;
-    if (report.verification === undefined) return `node ${node} runs an earlier version of Quorate`;
+    if (report?.verification === undefined) return `node ${node} does not report its copy`;
     if (report.state !== "current") return `the copy on node ${node} is not current`;
   }
   return copies.every(({ report }) => report?.connection === "connected") ? null : "they are not connected";

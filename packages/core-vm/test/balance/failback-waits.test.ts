@@ -10,7 +10,6 @@ function cluster(moved?: MoveMark, prefer = [3]): MasterBench {
   const master = new MasterBench({
     policy: { ...OPEN_POLICY, rules: [{ vm: "a", prefer, failback: true }] },
   });
-  for (const host of master.hosts.values()) host.change = { features: ["vm-rules"] };
   Object.assign(master.hosts.get(2) ?? {}, { copies: [instance()], records: [record({ moved })] });
   master.replica();
   master.advance(ALL);

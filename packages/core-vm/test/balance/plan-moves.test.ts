@@ -135,12 +135,10 @@ describe("automatic rebalancing", () => {
       expect(movedWithin(masterOf({ hosts: HOSTS, vms, policy }), 15)).toEqual([]);
   });
 
-  it("is off while the cluster is disarmed, or a host lacks the feature", () => {
-    const [disarmed, mixed] = [1, 2].map(() => masterOf({ hosts: HOSTS, vms, policy: AUTOMATIC }));
-    if (disarmed === undefined || mixed === undefined) throw new Error("no master");
-    disarmed.disarmed = true;
-    mixed.hosts.set(3, { copies: [], records: [], change: {} });
-    expect([movedWithin(disarmed, 15), movedWithin(mixed, 15)]).toEqual([[], []]);
+  it("is off while the cluster is disarmed", () => {
+    const master = masterOf({ hosts: HOSTS, vms, policy: AUTOMATIC });
+    master.disarmed = true;
+    expect(movedWithin(master, 15)).toEqual([]);
   });
 
   it("passes over the VMs that an operator has placed, or that it has moved today", () => {

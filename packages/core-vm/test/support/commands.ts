@@ -1,5 +1,5 @@
 /** Builds the entries of the cluster's records, and gives them to a master. */
-import { type DesiredVm, VM_FEATURES, type VmRecord } from "@quorate/contracts";
+import { type DesiredVm, type VmRecord } from "@quorate/contracts";
 import { afterCommand, afterCreation } from "../../src/index.ts";
 import { MasterBench, record } from "./master-bench.ts";
 
@@ -23,14 +23,8 @@ export function give(master: MasterBench, ...changed: DesiredVm[]): void {
 }
 
 /** Returns the record of the host that starts the VM after its record holder, node 2, has died. */
-export function placedAfterFailover(
-  stored: ReturnType<typeof at>,
-  entry: DesiredVm | undefined,
-  features: readonly string[] = VM_FEATURES,
-) {
+export function placedAfterFailover(stored: ReturnType<typeof at>, entry: DesiredVm | undefined) {
   const master = new MasterBench();
-  for (const node of [1, 3])
-    master.hosts.set(node, { copies: [], records: [], change: { features: [...features] } });
   master.fence(2);
   master.replica([stored]);
   give(master, ...(entry === undefined ? [] : [entry]));

@@ -20,7 +20,7 @@ export function masterOf({ hosts, vms, policy }: ClusterSpec): MasterBench {
     master.hosts.set(index + 1, {
       copies: here.map((each) => instance({ vm: each.vm, ...each.instance })),
       records: here.map(({ at: _at, instance: _instance, ...change }) => record(change)),
-      change: { memoryMib, vcpus: 1000, features: ["vm-rules"] },
+      change: { memoryMib, vcpus: 1000 },
     });
   }
   master.replica();

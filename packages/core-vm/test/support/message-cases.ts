@@ -3,12 +3,10 @@ import { mayAbridgeReport } from "../../src/report-sender.ts";
 import { running } from "./host-bench.ts";
 import { MasterBench, withRunningVm } from "./master-bench.ts";
 
-/** Whether a host abridges its report after `heard` have reported, of which `upgraded` understand that. */
-function abridges(heard: number[], upgraded: number[], hasLease = true): boolean {
+/** Whether a host abridges its report after `heard` have reported. */
+function abridges(heard: number[], hasLease = true): boolean {
   const [host, master] = [running(), new MasterBench()];
   master.nowUs = host.nowUs;
-  for (const node of upgraded)
-    master.hosts.set(node, { copies: [], records: [], change: { features: ["unchanged-messages"] } });
   master.advance(heard, 100_000);
   return mayAbridgeReport(hasLease ? host.state : { ...host.state, grant: null }, master.state, master.nowUs);
 }
@@ -33,9 +31,8 @@ export const CASES: Record<string, () => boolean> = {
     host.input({ kind: "statement-unchanged", assignment: { ...known, number: known.number + 1 } });
     return host.state.adopted.number === known.number;
   },
-  "a host without a lease sends its whole report": () => abridges(ALL, ALL) && !abridges(ALL, ALL, false),
-  "a host of an older version gets whole reports": () => !abridges(ALL, [1, 2]),
-  "a member of unknown version gets whole reports": () => !abridges([1, 2], ALL),
+  "a host without a lease sends its whole report": () => abridges(ALL) && !abridges(ALL, false),
+  "a silent member gets whole reports": () => !abridges([1, 2]),
   "the master acts when it hears a host outside the view, and not when it hears a member": () => {
     const master = withRunningVm();
     master.fence(3);

@@ -4,8 +4,6 @@ import { ClusterReader } from "../../src/readers/cluster-reader.ts";
 import { MasterReader } from "../../src/readers/master-reader.ts";
 import type { MasterBench } from "./master-bench.ts";
 
-export const ALWAYS = (): boolean => true;
-
 /** Returns the readers of a bench's master. The bench has no agent, so all records come from the reports. */
 export function readersOf(bench: MasterBench) {
   const host = {
@@ -22,6 +20,6 @@ export function readersOf(bench: MasterBench) {
   };
 }
 
-export function described(bench: MasterBench, isObstacle = ALWAYS) {
-  return readersOf(bench).master.describe(isObstacle);
+export function described(bench: MasterBench) {
+  return readersOf(bench).master.describe();
 }

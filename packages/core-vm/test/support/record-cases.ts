@@ -115,11 +115,6 @@ export const CASES: Record<string, () => boolean> = {
     const entry = confirmed(at(2, { applied: 1, prio: 3 }), command({ prio: 3 }));
     return withDesired(placedAfterFailover(at(2, { revision: 5, prio: 9 }), entry), entry).record.prio === 9;
   },
-  "it also retains them if the master could not read the entry": () => {
-    const entry = confirmed(at(2, { applied: 1, prio: 3 }), command({ prio: 3 }));
-    const placed = placedAfterFailover(at(2, { revision: 5, prio: 9 }), undefined, []);
-    return withDesired(placed, entry).record.prio === 9;
-  },
   "a new placement does not count a definition as applied that waits for a snapshot": () => {
     const entry = command({ definition: "new", snapshot: null });
     const placed = placedAfterFailover(

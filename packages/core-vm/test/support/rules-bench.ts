@@ -17,7 +17,7 @@ export class RulesBench extends MasterBench {
       const vms = Object.keys(placed).filter((vm) => placed[vm] === node);
       host.copies = vms.map((vm) => instance({ vm }));
       host.records = vms.map((vm) => record({ vm }));
-      host.change = { features: ["vm-rules"] };
+      host.change = {};
     }
     this.replica();
     this.pass(1);

@@ -17,13 +17,12 @@ const compared = (differingBytes: number, copies = ["a", "b"]): CopyVerification
   last: { copies, atMs: 5, differingBytes },
 });
 
-/** `older` is a host of an earlier version. */
-type Host = CopyVerification | "older" | "away";
+type Host = CopyVerification | "away";
 
 function pair(first: Host, second: Host, change: Partial<CopyReport> = {}): ReportedCopy[] {
   const report = (copy: string, host: Exclude<Host, "away">): CopyReport => ({
     ...{ replication: "r", copy, state: "current", isUsable: true, stamp: "s", isPrimary: false },
-    ...{ connection: "connected", ...(host === "older" ? {} : { verification: host }) },
+    ...{ connection: "connected", verification: host },
   });
   return [
     { id: "a", node: 2, report: first === "away" ? undefined : report("a", first) },
@@ -35,11 +34,11 @@ describe("what is known of two copies", () => {
   it.each<[Host, Host, string | undefined]>([
     [NEW, NEW, "new"],
     [NEW, UNVERIFIED, "unverified"],
-    [compared(0), "older", "unverified"],
+    [compared(0), UNVERIFIED, "unverified"],
     [compared(0), compared(0), "equal"],
     [compared(0), compared(4096), "different"],
     ["away", compared(4096), "different"],
-    [{ ...compared(4096), isUnverified: true }, "older", "different"],
+    [{ ...compared(4096), isUnverified: true }, UNVERIFIED, "different"],
     [compared(4096, ["a", "replaced"]), NEW, "new"],
     ["away", "away", undefined],
   ])("follows from both reports (%#)", (first, second, state) => {
@@ -58,7 +57,6 @@ describe("a comparison is due", () => {
 
   it("at once for an unverified copy, whatever the schedule, when both hosts can compare", () => {
     expect(isDue(pair(NEW, UNVERIFIED), 0, 0)).toBe(true);
-    expect(isDue(pair(UNVERIFIED, "older"), 0)).toBe(false);
     expect(isDue(pair(UNVERIFIED, "away"), 0)).toBe(false);
     expect(isDue(pair(UNVERIFIED, NEW, { state: "resyncing" }), 0)).toBe(false);
   });

@@ -292,8 +292,8 @@ export interface MemoryDestination {
 export type MigrationResult = "running" | "completed" | "failed";
 
 export interface MigrationTarget extends MemoryDestination {
-  /** A local Unix socket that tunnels to the target's libvirtd, or that daemon's TCP port. */
-  readonly libvirt: { readonly socket: string } | { readonly port: number };
+  /** A local Unix socket that tunnels to the target's libvirtd. */
+  readonly libvirtSocket: string;
   /** The address on both hosts at which QEMU meets the relays that encrypt the memory. */
   readonly loopback?: string | undefined;
   /** The file for `inheritMigration`. */
@@ -306,8 +306,6 @@ export interface MigrationTarget extends MemoryDestination {
   readonly definition?: string | undefined;
   /** Is called if the migration has also removed a persistent definition here. */
   readonly onUndefined?: () => void;
-  /** Whether the target makes its own copies of an incoming VM's boot files. */
-  readonly copiesBootFiles?: boolean;
   /** Whether the target knows the arguments that make attached disks pause the guest on an error. */
   readonly knowsErrorDefaults?: boolean;
   /** The bandwidth limit in MiB/s. If it is 0 or missing, only a limit set with `virsh migrate-setspeed` applies. */

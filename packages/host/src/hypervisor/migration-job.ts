@@ -52,18 +52,13 @@ export function snapshotObstacle(name: string, snapshots: readonly string[]): { 
 export function migrationRefused(
   name: string,
   error: QuorateError,
-  { snapshots, hasTunnel }: { snapshots: readonly string[]; hasTunnel: boolean },
+  snapshots: readonly string[],
 ): QuorateError {
   const refused = (message: string, hint: string) =>
     new QuorateError("MIGRATION_REFUSED", message, hint, { cause: error });
   if (snapshots.length > 0) {
     const { why, hint } = snapshotObstacle(name, snapshots);
     return refused(`${why}.`, hint);
-  }
-  if (!hasTunnel) {
-    const hint =
-      "That node has an older version of Quorate, or cannot be reached. Upgrade it, or move the VM by a restart.";
-    return refused(error.message, hint);
   }
   // The other hints of virsh's errors are about starting a VM on this host.
   const isSameHost = /migrate guest to the same host/i.test(error.message);

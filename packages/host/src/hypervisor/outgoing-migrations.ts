@@ -74,7 +74,7 @@ export class OutgoingMigrations {
     } catch (error) {
       if (!(error instanceof QuorateError) || error.code === "HYPERVISOR_DOWN") throw error;
       const snapshots = await listSnapshots(this.#libvirt, name).catch(() => []);
-      throw migrationRefused(name, error, { snapshots, hasTunnel: "socket" in target.libvirt });
+      throw migrationRefused(name, error, snapshots);
     }
   }
 
@@ -127,7 +127,7 @@ export class OutgoingMigrations {
    */
   async #gatedXml(
     name: string,
-    { copiesBootFiles, knowsErrorDefaults = false, definition = "" }: MigrationTarget,
+    { knowsErrorDefaults = false, definition = "" }: MigrationTarget,
   ): Promise<{ xml: string; isAdopted: boolean } | null> {
     const [live] = await liveDomains(this.#libvirt, [name]);
     if (live === undefined) return null;
@@ -145,10 +145,7 @@ export class OutgoingMigrations {
     const complete = await completeDefinition(resolved, name, () => Promise.resolve(uuid));
     const gated = prepareDefinition(withMarksOf(definition, complete), { number: vmNumber(uuid) });
     const prepared = knowsErrorDefaults ? withErrorDefaults(gated) : gated;
-    return {
-      xml: copiesBootFiles === true ? await copyBootFiles(this.#libvirt.context, name, prepared) : prepared,
-      isAdopted: true,
-    };
+    return { xml: await copyBootFiles(this.#libvirt.context, name, prepared), isAdopted: true };
   }
 
   async cancel(name: string): Promise<void> {
@@ -192,13 +189,9 @@ export class OutgoingMigrations {
   }
 }
 
-function migrationUris({ address, port, libvirt, loopback }: MigrationTarget): string[] {
-  const host = hostOf(address);
-  const daemon =
-    "socket" in libvirt
-      ? `qemu+unix:///system?socket=${libvirt.socket}`
-      : `qemu+tcp://${host}:${libvirt.port}/system`;
+function migrationUris({ address, port, libvirtSocket, loopback }: MigrationTarget): string[] {
+  const daemon = `qemu+unix:///system?socket=${libvirtSocket}`;
   return loopback === undefined
-    ? [daemon, `tcp://${host}:${port}`]
+    ? [daemon, `tcp://${hostOf(address)}:${port}`]
     : [daemon, `tcp://${loopback}:${port}`, "--listen-address", loopback];
 }

@@ -6,7 +6,7 @@ import type { Processor } from "@quorate/contracts";
 const MODEL_FIELDS = ["vendor_id", "cpu family", "model", "CPU implementer", "CPU architecture", "CPU part"];
 
 /**
- * Describes this host's CPU. Its `name` is compared with that from released versions, so the format must not change.
+ * Describes this host's CPU. Its `name` is compared with that from other hosts, which may run 1.1.0, so the format must not change.
  */
 export async function hostProcessor(file = "/proc/cpuinfo"): Promise<Processor> {
   const text = await readFile(file, "utf8").catch(() => "");

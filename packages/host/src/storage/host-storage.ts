@@ -1,4 +1,4 @@
-import { QuorateError, type StorageFence, type VmFeature } from "@quorate/contracts";
+import { QuorateError, type StorageFence } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
 import { layersOf, pathOf } from "../definition/disk-layers.ts";
 import { otherWrittenFilesOf } from "../definition/other-files.ts";
@@ -44,36 +44,32 @@ export class HostStorage {
 
   /**
    * Replaces the definition's marks with what this host finds. A definition without any is returned byte for byte.
-   * `allHave` tells whether every host has a feature, and `before` is the definition that this one replaces. Throws
+   * `mayMark` tells whether a definition may get its first marks of a kind that `needsAllHosts`, and `before` is the definition that this one replaces. Throws
    * QuorateError if an image would lose its mark.
    */
   async recognise(
     xml: string,
-    allHave: (feature: VmFeature) => boolean,
+    mayMark: (kind: string) => boolean,
     options: { before?: string; marksOnly?: boolean } = {},
   ) {
     const domain = parseDomain(xml, "the definition");
-    const { isChanged, warnings } = await this.mark(domain, allHave, options);
+    const { isChanged, warnings } = await this.mark(domain, mayMark, options);
     return { xml: isChanged ? domainText(domain) : xml, warnings };
   }
 
   /** Like `recognise`, in place. */
-  async mark(
-    domain: Element,
-    allHave: (feature: VmFeature) => boolean,
-    { before = "", marksOnly = false } = {},
-  ) {
+  async mark(domain: Element, mayMark: (kind: string) => boolean, { before = "", marksOnly = false } = {}) {
     const earlier = mayHaveMarks(before) ? parseDomain(before, "the VM's definition") : null;
     const options = { otherFiles: otherWrittenFilesOf(domain), marksOnly };
     const [images, warnings] = [hostImagesOf(domain), [] as string[]];
     let isChanged = false;
     for (const kind of STORAGE_KINDS) {
-      const { name, feature } = kind;
+      const { name, needsAllHosts = false } = kind;
       const driver = images.length === 0 ? undefined : this.#drivers.get(name);
       const found = await driver?.recognise(images, numberOf(domain), options);
-      const isOn =
-        feature === undefined || allHave(feature) || (earlier && marksOf(earlier, name).length > 0);
-      const isTooEarly = (found?.marks.length ?? 0) > 0 && isOn !== true;
+      const mayGetMarks = () =>
+        !needsAllHosts || (earlier !== null && marksOf(earlier, name).length > 0) || mayMark(name);
+      const isTooEarly = (found?.marks.length ?? 0) > 0 && !mayGetMarks();
       warnings.push(...(isTooEarly ? [tooEarly(name, images)] : (found?.warnings ?? [])));
       const marks = isTooEarly ? [] : (found?.marks ?? []);
       if (JSON.stringify(marks) === JSON.stringify(marksOf(domain, name))) continue;
@@ -256,5 +252,5 @@ function tooEarly(kind: string, images: readonly HostImage[]): string {
   const volumes = hasDevices
     ? " Nor are its logical volumes activated, so it starts only where they are active."
     : "";
-  return `its ${kind} storage is not fenced, because a host runs an older version or has not reported yet.${volumes} Define the VM again once every host is upgraded and up`;
+  return `its ${kind} storage is not fenced, because a host has not reported yet.${volumes} Define the VM again once every host is up`;
 }

@@ -11,7 +11,6 @@ import type {
   SanSurvey,
   StorageFence,
   ViewName,
-  VmFeature,
   VmsConfig,
 } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
@@ -48,8 +47,8 @@ export type StorageConfig = Partial<VmsConfig>;
 /** The part of a kind that only reads and rewrites definitions. `marks` are always this kind's own. */
 export interface StorageKind {
   readonly name: string;
-  /** A definition gets this kind's marks only once all hosts have the feature. */
-  readonly feature?: VmFeature;
+  /** The cluster's first definition with this kind's marks gets them only once all hosts have reported. */
+  readonly needsAllHosts?: true;
   /** Whether a disk with backing images fails over, provided that all of them are on kinds that say so. */
   readonly fencesBackingChains?: true;
   /** Returns null if the image is not on this kind of storage. */

@@ -60,7 +60,7 @@ function orphanChain(...exceptions: string[]): readonly string[] {
   ];
 }
 
-/** The chain as released versions wrote it. */
+/** The chain as releases before 1.1.0 wrote it. */
 export const FIRST_ORPHAN_CHAIN = orphanChain();
 
 /** The possible lengths of a TCP header, in words of four bytes. */

@@ -49,7 +49,7 @@ export class LeaseVmGate implements VmGate {
     gatedVms: readonly GatedVm[],
     storage: readonly StorageEndpoint[],
     networks: readonly StorageNetwork[] = [],
-    { libvirtUser = DEBIAN_LIBVIRT_USER, admittedUsers = [], expectsDowngrade }: LoadOptions = {},
+    { libvirtUser = DEBIAN_LIBVIRT_USER, admittedUsers = [] }: LoadOptions = {},
   ): Promise<VmGateInspection["open"] | null> {
     const wanted = { gatedVms: [...gatedVms], storage: [...storage], networks: [...networks] };
     checkVms(wanted);
@@ -59,7 +59,6 @@ export class LeaseVmGate implements VmGate {
     const gated = {
       ...wanted,
       unmanagedUsers,
-      expectsDowngrade,
       libvirtUser: libvirtUserToRefuse(networks, libvirtUser),
     };
     this.#gated = gated;

@@ -34,7 +34,7 @@ import {
   expectedVmTable,
   type VmTable,
   renderBridgeChange,
-  renderHoldChange,
+  renderHoldAddition,
   renderVmRemoval,
   renderVmTables,
   renderStorageChange,
@@ -80,11 +80,11 @@ export class NftVmFilter implements VmFilter {
   #gated: GatedResources = NOTHING_GATED;
   #found: VmReading["open"] | null = null;
   #isDamaged = false;
-  /** By the text that they expect. */
+  /** The verifiers, by the table text that each expects. */
   readonly #verifiers = new Map<string, TableVerifier<VmTable>>();
   /**
-   * Whether the bridge table has the rules for device groups. It gets them at the first need, because an older version
-   * would replace such a table. From then on every VM's group is opened, so a new process need not know who has one.
+   * Whether the bridge table has the rules for device groups. It gets them when the first VM needs them. From then on
+   * every VM's group is opened, so that a new process need not know which VMs have one.
    */
   #hasGroups = false;
   readonly #onRenewed: OnRenewed<VmOpening> | undefined;
@@ -137,7 +137,7 @@ export class NftVmFilter implements VmFilter {
     this.#found = null;
     const networks = gatedNetworks(gated);
     const leased = leasedUsersOf(gated.gatedVms);
-    const version = versionFor(networks, leased, gated.expectsDowngrade === false);
+    const version = versionFor(networks, leased);
     const bridge = await this.#list("bridge");
     const inet = await this.#list("inet");
     this.#isDamaged = !(await this.#isOurs("bridge", bridge)) || !(await this.#isOurs("inet", inet));
@@ -146,7 +146,7 @@ export class NftVmFilter implements VmFilter {
     if (this.#isDamaged) {
       const hasGroups = needsGroups || (await hasGroupedTaps(this.#context).catch(() => true));
       // Both tables are replaced together, so that a VM never stays open in one of them from an older renewal.
-      const form = { hasGroups, sparesOtherPorts: gated.expectsDowngrade !== true };
+      const form = { hasGroups, sparesOtherPorts: true };
       const tables = renderVmTables(gated.storage, networks, version, form);
       const changes = [...renderLeaseChange([], leased), ...renderLibvirtUserChange(null, gated.libvirtUser)];
       await this.#nft.run(`${[tables, ...changes, ...this.#allowUnmanaged()].join("\n")}\n`);
@@ -157,17 +157,15 @@ export class NftVmFilter implements VmFilter {
     const lines = [...renderStorageChange(storageIn(inet), storageKeys(gated.storage))];
     const form = formOf(bridge);
     this.#hasGroups = form.hasGroups;
-    const spares = gated.expectsDowngrade === undefined ? form.sparesOtherPorts : !gated.expectsDowngrade;
-    if (needsGroups !== form.hasGroups || spares !== form.sparesOtherPorts)
-      lines.push(renderBridgeChange({ hasGroups: needsGroups, sparesOtherPorts: spares }));
+    if (needsGroups !== form.hasGroups || !form.sparesOtherPorts)
+      lines.push(renderBridgeChange({ hasGroups: needsGroups, sparesOtherPorts: true }));
     const found = versionOf(inet);
     if (found < TableVersion.networks && version >= TableVersion.networks)
       lines.push(renderNetworkAddition());
     if (found < TableVersion.leases && version >= TableVersion.leases) lines.push(renderLeaseAddition());
     if (found === TableVersion.leases) lines.push(renderOrphanChange());
-    const isHeld = found === TableVersion.heldAttempts;
-    if (!isHeld && version === TableVersion.heldAttempts) lines.push(renderHoldChange(true));
-    if (isHeld && gated.expectsDowngrade === true) lines.push(renderHoldChange(false));
+    if (found < TableVersion.heldAttempts && version === TableVersion.heldAttempts)
+      lines.push(renderHoldAddition());
     lines.push(
       ...renderNetworkChange(networksIn(inet), networks),
       ...renderLeaseChange(leasedIn(inet), leased),
@@ -398,12 +396,8 @@ function quoted(taps: readonly string[]): readonly string[] {
   return taps.map((tap) => `"${tap}"`);
 }
 
-function versionFor(
-  networks: NetworkElements,
-  { leased }: LeasedUsers,
-  holdsAttempts: boolean,
-): TableVersion {
-  if (leased.length > 0) return holdsAttempts ? TableVersion.heldAttempts : TableVersion.bareAcks;
+function versionFor(networks: NetworkElements, { leased }: LeasedUsers): TableVersion {
+  if (leased.length > 0) return TableVersion.heldAttempts;
   return needsNetworks(networks) ? TableVersion.networks : TableVersion.basic;
 }
 

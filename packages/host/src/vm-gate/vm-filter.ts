@@ -16,8 +16,6 @@ export interface GatedResources {
   readonly unmanagedUsers: readonly number[];
   /** The user of VMs that are started by hand, if the networks need a rule for it. */
   readonly libvirtUser: number | null;
-  /** As in `LoadOptions`. */
-  readonly expectsDowngrade?: boolean | undefined;
 }
 
 export const NOTHING_GATED: GatedResources = {

@@ -4,15 +4,10 @@ import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import type { AddedTaps } from "./tap-groups.ts";
 
 export interface LoadOptions {
-  /** It is refused in the networks, as is Debian's user of libvirt. */
+  /** This user is refused in the storage networks, as is Debian's user of libvirt. */
   readonly libvirtUser?: number | undefined;
-  /** These reach the storage and the networks without a lease, even if they are not connected yet. */
+  /** These users reach the storage and the networks without a lease, even if they are not connected yet. */
   readonly admittedUsers?: readonly number[];
-  /**
-   * Whether to leave out the rules that hold attempts to connect and that spare other programs' ports. Released versions
-   * would replace a table with those, and so cut all VMs off. If omitted, existing tables stay as they are.
-   */
-  readonly expectsDowngrade?: boolean | undefined;
 }
 
 export interface ResetOptions {

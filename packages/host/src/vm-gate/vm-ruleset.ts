@@ -45,8 +45,8 @@ const BRIDGE_HOOKS = [
 ] as const;
 
 /**
- * Each version of the inet table contains the previous one. Released versions of Quorate wrote the first four, so an
- * upgrade recognises them and adds the rest without closing any gate. Their text must never change.
+ * Each version of the inet table contains the previous one. A running host may still have any of them, so a load
+ * recognises each and adds the rest without closing a gate. Their text must never change.
  */
 export const TableVersion = { basic: 0, networks: 1, leases: 2, bareAcks: 3, heldAttempts: 4 } as const;
 export type TableVersion = (typeof TableVersion)[keyof typeof TableVersion];
@@ -73,7 +73,7 @@ function storageChain(holdsAttempts: boolean): readonly string[] {
 
 export interface BridgeForm {
   readonly hasGroups: boolean;
-  /** Without it, the table blocks every port whose name has the taps' prefix, as released versions do. */
+  /** Without it, the table blocks every port whose name has the taps' prefix, as releases before 1.1.0 wrote it. */
   readonly sparesOtherPorts: boolean;
 }
 
@@ -157,9 +157,9 @@ export function renderBridgeChange(form: BridgeForm): string {
   return [...flushes, expectedVmTable("bridge", TableVersion.basic, form)].join("\n");
 }
 
-/** Returns a script that adds or removes the rule that holds attempts. It must run as one transaction. */
-export function renderHoldChange(holdsAttempts: boolean): string {
-  const table = ["table inet quorate_machines {", ...storageChain(holdsAttempts), "}"];
+/** Returns a script that adds the rule that holds attempts. It must run as one transaction. */
+export function renderHoldAddition(): string {
+  const table = ["table inet quorate_machines {", ...storageChain(true), "}"];
   return ["flush chain inet quorate_machines storage", ...table].join("\n");
 }
 

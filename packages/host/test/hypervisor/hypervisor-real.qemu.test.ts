@@ -97,7 +97,7 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
       hangDaemon: () => process.kill(own.libvirtdPid, "SIGSTOP"),
       resumeDaemon: () => process.kill(own.libvirtdPid, "SIGCONT"),
       unreachableDisk: { xml: UNREACHABLE, source: "nbd:gone" },
-      target: { address: AWAY, port: 49_215, libvirt: { port: 16_509 } },
+      target: { address: AWAY, port: 49_215, libvirtSocket: away.socket },
       there: () => driverOf(away),
     };
   });

@@ -53,7 +53,7 @@ describe("the fake hypervisor", () => {
         vms.isDown = false;
       },
       unreachableDisk: { xml: UNREACHABLE, source: "nbd:gone" },
-      target: { address: "10.77.0.2", port: 49_215, libvirt: { port: 16_509 } },
+      target: { address: "10.77.0.2", port: 49_215, libvirtSocket: "/run/tunnel" },
       there: () => createFakeHypervisor(others),
     };
   });

@@ -18,6 +18,9 @@ for directory in /etc/libvirt /var/lib/libvirt /var/cache/libvirt /var/log/libvi
   mkdir -p "$WORK$directory" "$directory"
   mount --bind "$WORK$directory" "$directory"
 done
+# Another libvirtd reaches this one's socket there, as it does through the tunnel of a live migration.
+mkdir /run/libvirt "$SHARED"
+mount --bind "$SHARED" /run/libvirt
 mkdir -p "$WORK/accounts"
 for file in passwd group; do cp "/etc/$file" "$WORK/accounts/$file"; done
 grep -q '^libvirt-qemu:' /etc/group || echo 'libvirt-qemu:x:64055:' >> "$WORK/accounts/group"
@@ -36,9 +39,6 @@ mount -t devpts -o newinstance,ptmxmode=0666 devpts "$WORK/dev/pts"
 ln -s pts/ptmx "$WORK/dev/ptmx"
 mount --rbind "$WORK/dev" /dev
 cat > /etc/libvirt/libvirtd.conf <<'CONF'
-listen_tls = 0
-listen_tcp = 1
-auth_tcp = "none"
 auth_unix_rw = "none"
 host_uuid = "$UUID"
 CONF
@@ -59,7 +59,7 @@ if [ -n "$GERMAN" ]; then
   cp -r /usr/lib/locale/C.utf8 "$WORK/locales/de_DE.UTF-8"
   export LOCPATH="$WORK/locales" LC_ALL=de_DE.UTF-8
 fi
-libvirtd --listen &
+libvirtd &
 echo $! > "$WORK/libvirtd.pid"
 echo "pid $$ libvirtd $!"
 wait $! || true
@@ -72,6 +72,8 @@ export interface OwnLibvirtd {
   /** Like `context`, but it also enters the PID namespace. */
   readonly insideContext: HostContext;
   readonly libvirtdPid: number;
+  /** The path of its socket outside its namespace. */
+  readonly socket: string;
   /** The outside pid of the namespace's first process, which identifies its network namespace. */
   readonly pid: number;
   end(): Promise<void>;
@@ -84,9 +86,11 @@ export async function startLibvirtd({ isGerman = false } = {}): Promise<OwnLibvi
   counter += 1;
   const name = `own${counter}`;
   const work = temporaryDirectory();
-  const script = join(work, "run.sh");
+  const [script, shared] = [join(work, "run.sh"), join(work, "run")];
   // Libvirt treats a migration to a host with the same UUID or name as a migration to itself.
-  const text = SCRIPT.replaceAll("$WORK", join(work, "root")).replaceAll("$UUID", randomUUID());
+  const text = SCRIPT.replaceAll("$WORK", join(work, "root"))
+    .replaceAll("$SHARED", shared)
+    .replaceAll("$UUID", randomUUID());
   writeFileSync(script, text.replaceAll("$NAME", name).replaceAll("$GERMAN", isGerman ? "yes" : ""));
   await runTool({ nowUs: monotonicNowUs }, ["mkdir", "-p", join(work, "root")]);
   const flags = [
@@ -117,6 +121,7 @@ export async function startLibvirtd({ isGerman = false } = {}): Promise<OwnLibvi
       commandPrefix: ["nsenter", "-t", String(inner), "-m", "-n", "-p"],
     },
     libvirtdPid: Number(found.output),
+    socket: join(shared, "libvirt-sock"),
     pid: inner,
     end: async () => {
       const gone = new Promise<void>((resolve) => child.once("close", () => resolve()));

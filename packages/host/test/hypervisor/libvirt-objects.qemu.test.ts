@@ -122,7 +122,7 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
     };
     for (const hypervisor of [source, target]) hypervisor.claim(parsed);
     await target.receive();
-    await source.migrate("web1", { address: "10.77.0.2", port: 49_215, libvirt: { port: 16_509 } });
+    await source.migrate("web1", { address: "10.77.0.2", port: 49_215, libvirtSocket: host(1).socket });
     await target.resume("web1");
     await expectGated();
     await target.destroy("web1");

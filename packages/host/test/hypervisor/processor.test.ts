@@ -1,6 +1,6 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { guestFlagsDifference, processorDifference, withPeersHostFlags } from "@quorate/contracts";
+import { guestFlagsDifference, processorDifference } from "@quorate/contracts";
 import { temporaryDirectory } from "@quorate/testing";
 import { expect, it, onTestFinished } from "vitest";
 import { hostProcessor } from "../../src/index.ts";
@@ -60,16 +60,7 @@ it("accepts an AMD host whose newer QEMU no longer lists the emulated arch-capab
   expect(processorDifference({ ...old, ...intel }, { ...amd("avx2 sse"), ...intel })).toContain("mds-no");
 });
 
-it("reports the flags that a released source requires, as far as no guest sees them", async () => {
-  const own = await processorOf("Gold 6230", 85, "sse");
-  const released = await processorOf("Gold 6230", 85, "avx invpcid_single sse");
-  expect(withPeersHostFlags(own, [released, released])).toEqual({ ...own, flags: "invpcid_single sse" });
-  expect(withPeersHostFlags(own, [{ ...released, guestFlags: "avx sse" }])).toEqual(own);
-  const peers = [{ ...released, guestFlags: "avx sse" }, { name: "a released master's" }];
-  expect(withPeersHostFlags(own, peers).flags).toContain("invpcid_single");
-});
-
-it("compares with a released version by name only, in the released format", async () => {
+it("names a processor as 1.1.0 does, and compares by that name if nothing else is known", async () => {
   const own = await processorOf("Gold 6230", 85, "sse avx");
   expect(own.name).toBe("Gold 6230, features fc397b9e");
   expect(processorDifference(own, { name: own.name })).toBeNull();

@@ -6,7 +6,7 @@ import { vmUser, tapName } from "../../src/definition/vm-number.ts";
 import type { VmGate } from "../../src/vm-gate/vm-gate.ts";
 import { networkElements } from "../../src/vm-gate/network-ruleset.ts";
 import { createRealVmGate } from "../../src/vm-gate/real-vm-gate.ts";
-import { renderVmTables, TableVersion } from "../../src/vm-gate/vm-ruleset.ts";
+import { HOLD_ATTEMPTS_MARK, renderVmTables, TableVersion } from "../../src/vm-gate/vm-ruleset.ts";
 import { ALPHA, BETA, fakeVmWorld, type VmWorld, RealVmWorld, STORAGE } from "./vm-gate-world.ts";
 
 const LEASED = { ...ALPHA, leased: true as const };
@@ -131,7 +131,7 @@ describe("the gate on this kernel", () => {
     "leaves a VM's attempt to reach $address unanswered until it is ended",
     async (server) => {
       await world.server();
-      await gate.load([LEASED, BETA], STORAGE, [], { expectsDowngrade: false });
+      await gate.load([LEASED, BETA], STORAGE);
       const script = `net.connect(${server.port}, "${server.address}").on("error", (error) => console.log(error.code))`;
       const attempt = (user: number) => world.startProcess([...world.asUser(user), ...node(script)]);
       const waiting = () => world.cable.inHost("ss", "-Htne", "state", "syn-sent").match(/uid:\d+/g) ?? [];
@@ -306,20 +306,17 @@ describe("the gate on this kernel", () => {
       expect(table).toContain(part);
   });
 
-  test("adds and removes the rule that holds attempts, and closes nothing", async () => {
-    const rules = () => world.cable.inHost("nft", "list chain inet quorate_machines storage");
-    const released = rules();
-    await open(world, gate);
-    for (const [expectsDowngrade, hasRule] of [
-      [false, true],
-      [undefined, true],
-      [true, false],
-    ]) {
-      const next = world.gate();
-      await next.load([LEASED], [], [], { expectsDowngrade });
-      expect(await next.inspect()).toMatchObject({ intact: true, open: [{ vm: "alpha" }] });
-      expect(rules() !== released).toBe(hasRule);
-    }
+  test("adds the rule that holds attempts to a table without it, and closes nothing", async () => {
+    const script = scratchFile();
+    writeFileSync(script, renderVmTables([], networkElements([], []), TableVersion.bareAcks));
+    world.cable.inHost("nft", "-f", script);
+    world.cable.inHost("nft", `add element inet quorate_machines user { ${ALPHA_USER} timeout 60s }`);
+    const next = world.gate();
+    await next.load([LEASED], []);
+    expect(await next.inspect()).toMatchObject({ intact: true, open: [{ vm: "alpha" }] });
+    expect(world.cable.inHost("nft", "list chain inet quorate_machines storage")).toContain(
+      HOLD_ATTEMPTS_MARK,
+    );
   });
 
   test("notices a changed set or chain, and repairs it", async () => {

@@ -5,8 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { vmUser, tapName } from "../../src/definition/vm-number.ts";
 import type { GatedVm, VmGate } from "../../src/vm-gate/vm-gate.ts";
 import { createRealVmGate } from "../../src/vm-gate/real-vm-gate.ts";
-import { expectedVmTable } from "../../src/vm-gate/vm-ruleset.ts";
-import { splitListing } from "../../src/gate/nft-listing.ts";
+import { renderBridgeChange } from "../../src/vm-gate/vm-ruleset.ts";
 import { monotonicNowUs } from "../../src/tools/host-context.ts";
 import { ALPHA, BETA, RealVmWorld, STORAGE, UNKNOWN } from "./vm-gate-world.ts";
 import { run } from "../namespaces.ts";
@@ -58,7 +57,7 @@ describe("the VM gate on this kernel", () => {
     expect(run("ip", "-n", guest, "neigh")).not.toContain("lladdr");
   });
 
-  test("spares other programs' ports with the taps' prefix, except while it has a released version's rules", async () => {
+  test("spares other programs' ports with the taps' prefix, and adds that to older rules without closing a gate", async () => {
     world.addGuest(UNKNOWN, 1, "qvb1234abcd-5e");
     world.addGuest(UNKNOWN, 2, "qvm.10");
     const reached = async () => [
@@ -69,14 +68,16 @@ describe("the VM gate on this kernel", () => {
     ];
     await open(60_000_000, [ALPHA]);
     expect(await reached()).toEqual([true, false, true, true]);
-    for (const expectsDowngrade of [true, false]) {
-      await gate.load([ALPHA, BETA], STORAGE, [], { expectsDowngrade });
-      gate = world.gate();
-      expect(await gate.load([ALPHA, BETA], STORAGE)).toMatchObject([{ vm: "alpha" }]);
-      const { lines } = splitListing(world.cable.inHost("nft", "list table bridge quorate_machines"));
-      expect(lines.join("\n") === expectedVmTable("bridge")).toBe(expectsDowngrade);
-      expect(await reached()).toEqual([true, false, !expectsDowngrade, !expectsDowngrade]);
-    }
+    const directory = temporaryDirectory();
+    writeFileSync(
+      join(directory, "older"),
+      renderBridgeChange({ hasGroups: false, sparesOtherPorts: false }),
+    );
+    world.cable.inHost("nft", "-f", join(directory, "older"));
+    rmSync(directory, { recursive: true });
+    expect(await reached()).toEqual([true, false, false, false]);
+    await world.gate().load([ALPHA, BETA], STORAGE);
+    expect(await reached()).toEqual([true, false, true, true]);
   });
 
   describe("with a tap that libvirt has named", () => {

@@ -1,5 +1,5 @@
 /** What the answers of this host and the master say about a VM's instance. Commands are decided and followed with it. */
-import { hostsWithout, isSameJson, type PlacementName } from "@quorate/contracts";
+import { isPreviousRelease, isSameJson, type PlacementName } from "@quorate/contracts";
 import { durationText } from "@quorate/corosync-conf";
 import type { VmKnowledge } from "./lines.ts";
 import type { VmLine } from "./schema.ts";
@@ -23,7 +23,7 @@ export function placementOf({ own, master }: VmKnowledge, { vm, node }: VmLine):
 export function isOnOlderHost({ own }: VmKnowledge, line: VmLine): boolean {
   const report = own.reports.find(({ node }) => node === line.node);
   if (report === undefined || !isActive(line)) return false;
-  return hostsWithout("safe-defaults", [report.node], { [report.node]: report }).length > 0;
+  return isPreviousRelease(report);
 }
 
 /** Says so if the VM will be forced off when it takes too long to shut down. */

@@ -6,10 +6,8 @@ import type { Generator } from "./generator.ts";
 import { leaseGrace } from "./lease-grace.ts";
 import { vmGenerators } from "./vms.ts";
 import { migrations } from "./migrations.ts";
-import { mixedVersions } from "./mixed-versions.ts";
 import { mixed } from "./mixed.ts";
 import { narrow } from "./narrow/index.ts";
-import { olderHosts } from "./older-hosts.ts";
 import { relocateAfter } from "./relocate-after.ts";
 import { ringZero } from "./ring-zero.ts";
 import { slowSteps } from "./slow-steps.ts";
@@ -30,8 +28,6 @@ export const GENERATORS: readonly Generator[] = [
   ...relocateAfter,
   ...storageGenerators,
   ...slowSteps,
-  ...olderHosts,
-  ...mixedVersions,
   ...commandGenerators,
   ...stalls,
   ...toolGenerators,

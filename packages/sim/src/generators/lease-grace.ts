@@ -1,7 +1,7 @@
 /** Cases for VMs that run on after their host's node lease has ended (ADR 94). */
 import type { NodeId } from "@quorate/contracts";
 import type { FaultAction } from "../schedule.ts";
-import { drawLengthUs, ids, sorted } from "./draw.ts";
+import { ids, sorted } from "./draw.ts";
 import type { Generator } from "./generator.ts";
 import { mixed } from "./mixed.ts";
 import { gatherVms } from "./narrow/vms.ts";
@@ -168,24 +168,12 @@ const otherVotes = graceCase(
   NEVER,
 );
 
-const downgraded = graceCase(
-  "downgraded",
-  "A host goes back to a version without the lease grace and becomes master. The host with the VMs is then cut off.",
-  (round, { host, other }) => {
-    round.at(AT - 3, { kind: "downgrade", node: other });
-    const at = AT + round.between(0, 6);
-    if (round.canLead(other)) round.at(at + round.between(-1, 1), { kind: "move", target: other });
-    round.at(at + 0.5, { kind: "remove-node", node: host, offAfterUs: round.us(14) });
-    round.isolate(at, host, 15);
-  },
-);
-
 const mixedBase = withVms(mixed);
 
 const mixedCase: Generator = {
   ...mixedBase,
   name: "grace-mixed",
-  about: `${mixedBase.about}, while relocate_after and the version of a host change`,
+  about: `${mixedBase.about}, while relocate_after changes`,
   generate(input) {
     const { random, tokenUs, faultUs } = input;
     const schedule = mixedBase.generate(input);
@@ -193,10 +181,6 @@ const mixedCase: Generator = {
     for (let atUs = 3 * tokenUs; atUs < faultUs; atUs += random.between(1, 8 * tokenUs)) {
       const command = random.pick(["wait-none", "wait-long", "wait-default"] as const);
       own.push({ atUs, kind: "vm-command", vm: random.pick(VMS), command, via: random.pick(ids(input)) });
-    }
-    if (random.chance(0.3)) {
-      const [atUs, forUs] = [random.between(0, faultUs / 2), drawLengthUs(random, 8 * tokenUs)];
-      own.push({ atUs, kind: "downgrade", node: random.pick(ids(input)), forUs });
     }
     return { ...schedule, relocateAfterUs: 6 * tokenUs, actions: sorted([...schedule.actions, ...own]) };
   },
@@ -210,6 +194,5 @@ export const leaseGrace: readonly Generator[] = [
   changed,
   unlisted,
   otherVotes,
-  downgraded,
   mixedCase,
 ];

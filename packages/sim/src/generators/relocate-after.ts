@@ -18,7 +18,7 @@ export function withWait(base: Generator, tokens: number, name = `${base.name}-w
     generate(input) {
       const schedule = { ...base.generate(input), relocateAfterUs: tokens * input.tokenUs };
       if (input.random.chance(0.5)) return schedule;
-      return { ...schedule, actions: [{ atUs: 0, kind: "end-grace" }, ...schedule.actions] };
+      return { ...schedule, actions: [{ atUs: 0, kind: "no-grace" }, ...schedule.actions] };
     },
   };
 }
@@ -73,7 +73,7 @@ const loss = lostHostCase(
       // Without its failover-actuator the host reports nothing and is not readmitted, so only its boot id shows the
       // reboot. That does not end a lease grace.
       if (round.random.chance(0.5)) {
-        round.at(0, { kind: "end-grace" });
+        round.withoutGrace();
         round.crash(LOST_AT + 2.9, placed.host, "actuator", 20);
       }
       // With a short token the bus alone may take as long as the wait.

@@ -64,6 +64,11 @@ export class Round {
     this.actions.push({ ...fault, atUs: this.fromUs + this.us(tokens) });
   }
 
+  /** Leaves the whole run without a lease grace. */
+  withoutGrace(): void {
+    this.actions.push({ kind: "no-grace", atUs: 0 });
+  }
+
   cut(at: number, node: NodeRef, direction: Direction, peers: NodeRef[] | "all", tokens: number): void {
     this.at(at, { kind: "cut", node, direction, peers, forUs: this.us(tokens) });
   }

@@ -108,6 +108,17 @@ const nfsCrash = storageCase(
   },
 );
 
+const nfsUnheardOwner = storageCase(
+  "nfs",
+  "unheard-owner",
+  "All hosts lose power, and the one with the VMs stays off; the others start them without having heard from it.",
+  (round) => {
+    const { host } = gather(round);
+    for (const node of round.ids) round.powerCut(AT, node, node === host ? END - AT : 1);
+    round.expectStarts(AT, END - 1, 1);
+  },
+);
+
 const nfsBlockedMigration = storageCase(
   "nfs",
   "blocked-migration",
@@ -246,6 +257,7 @@ export const storageGenerators: readonly Generator[] = [
   anyOf("san", narrow),
   ...(["nfs", "san"] as const).flatMap((kind) => [returning(kind), lostQuorum(kind)]),
   nfsCrash,
+  nfsUnheardOwner,
   withWait(nfsBlockedMigration, 10, nfsBlockedMigration.name),
   withWait(sanWaits, 10, sanWaits.name),
   sanUnprotected,

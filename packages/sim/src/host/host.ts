@@ -81,10 +81,6 @@ export abstract class Host {
   shutdownSlowUntilUs = 0;
   /** Until then its guests ignore a request to shut down. */
   shutdownIgnoredUntilUs = 0;
-  /** Whether the host stands for a version that knows neither NFS nor a SAN. */
-  isOlder = false;
-  /** Whether the host is about to get such a version, and asks the master to end the lease grace. */
-  endsGrace = false;
   up = false;
   boot = 0;
   /** Whether the announcer is listening for other hosts' claims to the cluster address. */
@@ -332,7 +328,6 @@ export abstract class Host {
       localUs: () => this.localUs(),
       tickUs: () => random.between(0, 10_000),
       kindOf: (vm) => this.world.storage.kindOf(vm),
-      isOlder: () => this.isOlder,
       changed: () => this.vmsChanged(),
       opened: (vm) => {
         this.world.vmChecker?.noteOpened(this, vm);

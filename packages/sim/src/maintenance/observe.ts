@@ -14,8 +14,6 @@ import type { ClusterState } from "./cluster-state.ts";
 /** Returns null if that host's supervisor does not answer. */
 export type AskHost = (node: NodeId) => HostMaintenance | null;
 
-const isObstacle = () => true;
-
 function drainedByRun({ reboot }: ClusterState["runs"]): NodeId | undefined {
   return reboot?.drain == null ? undefined : reboot.step.node;
 }
@@ -67,7 +65,7 @@ export function observeVms(
   const leaving = loop?.master.planDrain(node, drainedByRun(runs))?.leaving;
   if (loop === undefined || leaving === undefined) return `The master does not know the VMs of node ${node}.`;
   const names = new Set([...vms, ...leaving.map(({ vm }) => vm)]);
-  const { table } = loop.master.describe(isObstacle, names);
+  const { table } = loop.master.describe(names);
   const down = loop.master.vmsNotRunning();
   const stateOf = (vm: string): VmView["state"] => {
     if (loop.inventory.find(vm)?.record.wanted !== "running") return "stopped";

@@ -65,7 +65,7 @@ export const LEASE_GRACE_GUARDS = guards({
   },
   "shorter-grace-is-confirmed": {
     rule: "The longer lease grace is forgotten only when each member has confirmed the shorter one.",
-    edits: edit(CHANGES, "report.graceEpoch === epoch ||", "true ||"),
+    edits: edit(CHANGES, "reportOf(context, node)?.graceEpoch === epoch", "reportOf(context, node) !== null"),
     attempts: CHANGED,
   },
   "shorter-grace-awaits-lost-hosts": {
@@ -86,15 +86,6 @@ export const LEASE_GRACE_GUARDS = guards({
     rule: "A host that has left the node list is fenced for its VMs only when their lease grace has ended.",
     edits: edit(`${VM}/master/relocator.ts`, ", ...hostsWithGrace(state)]", "]"),
     attempts: [seedsOf("grace-unlisted", 60, { nodes: 5 })],
-  },
-  "grace-needs-all-hosts": {
-    rule: "There is a lease grace only while all hosts have a version that respects it.",
-    edits: edit(
-      CHANGES,
-      'return report.features?.includes("lease-grace") === true && report.endsGrace !== true;',
-      "return report.endsGrace !== true;",
-    ),
-    attempts: [seedsOf("grace-downgraded", 100, { nodes: 5 })],
   },
   "view-holds-until-the-grace-ends": {
     rule: "A lease grace counts as ended only if the host is known to have been out of the view until then.",

@@ -118,7 +118,7 @@ export const OWNER_GUARDS = guards({
   },
   "order-counts-no-command-yet": {
     rule: "It says so also for a VM without an entry.",
-    edits: edit(RECORD_BLOCKERS, "desired.term > 0 && isKnown", "false"),
+    edits: edit(RECORD_BLOCKERS, "desired.term > 0 ?", "false ?"),
     attempts: CASES,
   },
   "order-retains-older-changes": {
@@ -129,11 +129,6 @@ export const OWNER_GUARDS = guards({
   "order-claims-no-missing-command": {
     rule: "An order does not count a command that its record lacks.",
     edits: edit(RECORD_BLOCKERS, "lacksCommands(record, entry) ? lastDone : entry.serial", "entry.serial"),
-    attempts: CASES,
-  },
-  "order-counts-nothing-unread": {
-    rule: "Beside an older host, an order for a VM without a known entry has no count.",
-    edits: edit(RECORD_BLOCKERS, "desired.term > 0 && isKnown", "desired.term > 0"),
     attempts: CASES,
   },
 });

@@ -25,14 +25,9 @@ export const UNCHANGED_MESSAGE_GUARDS = guards({
     edits: edit(SENDER, ' || leaseVerdict(host, nowUs) !== "yes"', ""),
     attempts: CASES,
   },
-  "whole-report-for-an-older-host": {
-    rule: "Reports are sent whole while a host of an older version reports.",
-    edits: edit(SENDER, "allUnderstand && ", ""),
-    attempts: CASES,
-  },
   "whole-report-for-a-silent-member": {
-    rule: "Reports are sent whole while a member is silent, because it may run an older version.",
-    edits: edit(SENDER, " && members.every((node) => heardNodes.has(node))", ""),
+    rule: "Reports are sent whole while a member is silent, because it may have lost the body.",
+    edits: edit(SENDER, "relocator.cluster.reports[node] !== undefined && !silent.has(node)", "true"),
     attempts: CASES,
   },
   "hearing-a-lost-host-causes-a-pass": {

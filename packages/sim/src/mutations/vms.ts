@@ -359,7 +359,7 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: SURVEY,
-        find: "  if (isGated(record) && !isTooOld(context.known, node, record)) return true;",
+        find: "  if (isGated(record)) return true;",
         replace: "  return true;",
       },
     ],

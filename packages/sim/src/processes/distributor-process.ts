@@ -27,7 +27,7 @@ export class DistributorProcess extends LoopProcess {
   private readonly peer: (node: NodeId) => DistributorProcess | undefined;
   /** Null in a run without VMs. */
   private readonly recordsDeps: RecordsDeps | null;
-  /** Null as well on a host of an older version. */
+  /** Null in a run without VMs, and while the process is down. */
   records: RecordsService | null = null;
   private loop: ConfigStoreLoop | null = null;
   /** The revision that is being written to disk. */
@@ -53,8 +53,7 @@ export class DistributorProcess extends LoopProcess {
     const { host } = this;
     const { revision } = host.disk;
     this.loop = new ConfigStoreLoop(host.id, revision, configOf(revision.text), this.configStoreWorld());
-    if (this.recordsDeps !== null && !host.isOlder)
-      this.records = new RecordsService(this, this.loop, this.recordsDeps);
+    if (this.recordsDeps !== null) this.records = new RecordsService(this, this.loop, this.recordsDeps);
     host.bus.join(this.name);
     this.loop.start();
   }

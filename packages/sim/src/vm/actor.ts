@@ -53,8 +53,7 @@ export class VmActor {
   readonly loop: VmsLoop;
   readonly domains: Domains | null;
   readonly toolStarts: ToolStarts;
-  /** Null on a host of an older version. */
-  readonly records: RecordsClient | null;
+  readonly records: RecordsClient;
   private readonly startedAtUs: number;
   /** The newest assignment that the host adopted, and the real time at which it did. The INV-7 check needs both. */
   private lastAdopted: { adopted: PlacementName; atUs: number };
@@ -88,7 +87,7 @@ export class VmActor {
         ? null
         : new Domains(actuator, this.loop, kernel, { checker: world.domainChecker, store: this.storeEdit });
     this.startedAtUs = host.nowUs();
-    this.records = host.isOlder ? null : new RecordsClient(actuator, this.loop, actuator.findRecords);
+    this.records = new RecordsClient(actuator, this.loop, actuator.findRecords);
   }
 
   command(vm: string, command: Command, ended: (answer: Answer) => void = () => {}): void {
@@ -99,8 +98,7 @@ export class VmActor {
         ({ up, vmKernel }) =>
           up && [name, otherNameOf(name)].some((each) => vmKernel?.instances.get(each)?.isPlain),
       );
-    if (records !== null && checker !== null)
-      issueCommand({ host, loop, records, checker, runsPlain }, vm, command, ended);
+    if (checker !== null) issueCommand({ host, loop, records, checker, runsPlain }, vm, command, ended);
     else ended("refused");
   }
 
@@ -135,11 +133,9 @@ export class VmActor {
       this.host.disk.vmReplica.set(body.node, body.records);
       this.loop.toMaster({ kind: "report", report: body });
       if (body.node === this.host.id) this.domains?.loop.review();
-      return this.records?.review();
+      return this.records.review();
     }
     if (topic === "statement") return this.onAssignment({ kind: topic, assignment: body });
-    // An older version does not subscribe to the other topics.
-    if (this.host.isOlder) return;
     if (topic === "statement-unchanged") return this.onAssignment({ kind: topic, assignment: body });
     if (topic === "report-unchanged") return this.loop.onUnchangedReport(body);
     this.loop.onReportWanted(body);
@@ -172,10 +168,7 @@ export class VmActor {
         });
       },
       begin: (step, answer) => this.begin(step, answer),
-      completeReport: (report) => {
-        if (host.isOlder) return { ...report, features: undefined };
-        return host.endsGrace ? { endsGrace: true, ...report } : report;
-      },
+      completeReport: (report) => report,
       publish: (message) => {
         if (message.topic === "statement") this.checkAssignment(message.body);
         const effect = message.topic.startsWith("statement") ? `vm-${message.topic}` : "vm-report";
@@ -191,7 +184,9 @@ export class VmActor {
           loaded(replicaOf(host.disk.vmReplica)),
         );
       },
-      commitGrace: (grace) => this.records?.commitGrace(grace),
+      commitGrace: (grace) => {
+        if (host.world.commitsGrace) this.records.commitGrace(grace);
+      },
       // The VM loop is simulated without power devices.
       switchOff: () => {},
       notify: (reasons) => actuator.logReasons(reasons),
@@ -240,7 +235,7 @@ export class VmActor {
     this.world.vmChecker?.noteAssignment(this.host, assignment, (vm) => ({
       term: assignment.term,
       startedAtUs: this.startedAtUs,
-      readSerial: desiredOf(this.records?.cache.desired ?? {}, vm)?.serial ?? 0,
+      readSerial: desiredOf(this.records.cache.desired, vm)?.serial ?? 0,
     }));
   }
 

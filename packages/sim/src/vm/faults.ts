@@ -1,5 +1,4 @@
 import { assertNever } from "@quorate/contracts";
-import { isGraceInUse } from "@quorate/core-vm";
 import type { Node } from "../host/node.ts";
 import type { Answer } from "../records/commands.ts";
 import type { FaultKind, NodeRef } from "../schedule.ts";
@@ -17,8 +16,7 @@ type VmFault = Extract<
       | "start-slow"
       | "shutdown-slow"
       | "shutdown-ignored"
-      | "downgrade"
-      | "end-grace"
+      | "no-grace"
       | "key-lost"
       | "expect-started"
       | "expect-spared"
@@ -26,8 +24,6 @@ type VmFault = Extract<
   }
 >;
 
-/** How long a process is down while another version replaces it. */
-const REPLACE_US = 50_000;
 const UNPROTECT_US = 300_000;
 const POLL_US = 10_000;
 
@@ -124,14 +120,8 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
         host.shutdownIgnoredUntilUs = Math.min(world.nowUs + action.forUs, world.faultsEndUs);
       return host !== null;
     }
-    case "downgrade": {
-      const host = resolve(action.node);
-      if (host === null) return false;
-      downgrade(world, host, action.forUs);
-      return true;
-    }
-    case "end-grace":
-      for (const host of world.all) host.endsGrace = true;
+    case "no-grace":
+      world.commitsGrace = false;
       return true;
     case "key-lost": {
       const host = resolve(action.node);
@@ -199,29 +189,6 @@ function expectUnbroken(world: World, vm: string, endUs: number): void {
     else if (world.nowUs < endUs) world.after(POLL_US, poll);
   };
   poll();
-}
-
-/** Waits until every host has read that the lease grace has ended, and gives up with the fault phase. */
-function downgrade(world: World, host: Node, forUs: number | undefined): void {
-  const hasEnded = ({ up, isOlder, actuator }: Node) => {
-    const desired = actuator.actor?.loop.cluster.desired;
-    return !up || isOlder || (desired !== undefined && desired.term > 0 && !isGraceInUse(desired.grace));
-  };
-  const poll = () => {
-    if (world.relocateAfterUs === 0 || world.all.every(hasEnded)) {
-      install(host, "older");
-      if (forUs !== undefined) world.after(forUs, () => install(host, "present"));
-    } else if (world.nowUs < world.faultsEndUs) world.after(POLL_US, poll);
-    else host.endsGrace = false;
-  };
-  host.endsGrace = world.relocateAfterUs > 0;
-  poll();
-}
-
-function install(host: Node, version: "older" | "present"): void {
-  host.isOlder = version === "older";
-  if (!host.isOlder) host.endsGrace = false;
-  if (host.up) host.restart(["distributor", "actuator"], REPLACE_US);
 }
 
 function setStorage(host: Node, gone: Node["storageGone"]): void {

@@ -44,8 +44,6 @@ export type VmKernelDeps = {
   /** Called when a gate is opened or renewed. */
   opened(vm: string): void;
   kindOf(vm: string): StorageKind;
-  /** Whether the host runs its VMs on its own NFS mount, whose traffic no gate holds. */
-  isOlder(): boolean;
   /** Called when an instance changes its state by itself. */
   changed(): void;
 };
@@ -200,9 +198,7 @@ export class VmKernel {
 
   /** Removes and returns the queued writes if the storage gate is open, or does not hold them. */
   flush(vm: string): Execution[] {
-    const kind = this.deps.kindOf(vm);
-    const isGated = kind === "nbd" || (kind === "nfs" && !this.deps.isOlder());
-    if (isGated && !this.isOpen(vm, "storage")) return [];
+    if (this.deps.kindOf(vm) !== "san" && !this.isOpen(vm, "storage")) return [];
     const waiting = this.sockets.get(vm) ?? [];
     this.sockets.delete(vm);
     return waiting;

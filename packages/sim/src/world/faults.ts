@@ -163,8 +163,7 @@ export function applyFault(world: World, action: FaultKind): boolean {
     case "start-slow":
     case "shutdown-slow":
     case "shutdown-ignored":
-    case "downgrade":
-    case "end-grace":
+    case "no-grace":
     case "key-lost":
     case "expect-spared":
     case "expect-unbroken":

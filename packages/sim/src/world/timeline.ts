@@ -32,6 +32,8 @@ export class Timeline {
   events = 0;
   /** True during the fault phase. */
   inFaultPhase = true;
+  /** False after the fault `no-grace`. */
+  commitsGrace = true;
   readonly tokenUs: number;
   readonly noiseSeed: number;
   readonly faultsEndUs: number;

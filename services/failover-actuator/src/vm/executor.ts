@@ -25,7 +25,6 @@ import type { ToolStarts } from "./libvirt-tools/tool-starts.ts";
 import type { GuardWatch } from "./outside/guard-watch.ts";
 import type { OwnPauses } from "./pause-markers.ts";
 import type { Migrations } from "./migration/migrations.ts";
-import type { Processors } from "./migration/processors.ts";
 import type { RecordStore } from "./inventory/record-store.ts";
 import { describeFullDisk } from "./storage/storage-uses.ts";
 import type { VmStorage } from "./storage/vm-storage.ts";
@@ -46,7 +45,6 @@ export interface VmDeps {
   readonly presence: Pick<DiskPresence, "doubtsBeforeStart">;
   readonly storage: VmStorage;
   readonly migrations: Pick<Migrations, "send" | "awaitEnd" | "inherited" | "forget" | "cancel">;
-  readonly processors: Pick<Processors, "checkArrival">;
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
   guard(): Pick<GuardWatch, "whileStarting" | "expectArrival">;
   followsTools(): boolean;
@@ -68,11 +66,6 @@ export interface VmDeps {
   inspected(names: readonly string[]): void;
   /** Whether a VM may be running on this host, according to the observed instances or the stored records. */
   mayHaveVms(): boolean;
-  /**
-   * False while a host runs an earlier version, which cannot receive a VM that boots from private copies of its boot
-   * files.
-   */
-  allCopyBootFiles(): boolean;
   /** Logs a failure that does not fail the step. */
   logFailure(error: unknown, what: string): void;
   /** Logs an unexpected exception in a step. */
@@ -340,7 +333,6 @@ async function start(
     if (runs !== undefined) deps.hypervisor.claim(runs.parsed);
     if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);
     if (runs !== undefined) await refuseBypassedPorts(runs.parsed, deps.hypervisor);
-    await deps.processors.checkArrival(step.record, step.from);
     if (runs !== undefined) await deps.firmware().expectArrival(runs.xml);
     await deps.storage.prepareArrival(step.record, step.from);
     await deps.hypervisor.receive();
@@ -375,7 +367,7 @@ async function start(
     await deps.storage.leaveAfterEnd(step.vm, ["starting"]);
     return { kind: "disks-in-doubt", vm: step.vm, definition: step.record.definition, disks };
   }
-  const own = deps.allCopyBootFiles() ? await deps.hypervisor.copyBootFiles(step.vm, prepared) : prepared;
+  const own = await deps.hypervisor.copyBootFiles(step.vm, prepared);
   // The tap of an Open vSwitch port can be gated only once it exists, and so can a process, so the guest starts paused.
   const paused = hasGatedPorts(parsed) || storage.needsConfining(defined);
   deps.pauses.delete(step.vm);

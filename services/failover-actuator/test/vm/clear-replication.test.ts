@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { CLEAR_REPLICATION_MARKER } from "@quorate/contracts";
 import { temporaryDirectory } from "@quorate/testing";
 import { expect, it, onTestFinished } from "vitest";
-import { isClearReplicationAsked } from "../../src/vm/compat/clear-replication.ts";
+import { isClearReplicationAsked } from "../../src/vm/upgrade/clear-replication.ts";
 
 it("a request for replication in clear holds until five minutes after its date", () => {
   const runDir = temporaryDirectory();

@@ -2,7 +2,7 @@ import { VM_FEATURES, vmSubject, type VmRecord, VmReportSchema } from "@quorate/
 import { vmNumber, vmUser } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { UpgradeWatch } from "../../src/vm/compat/upgrade-watch.ts";
+import { UpgradeWatch } from "../../src/vm/upgrade/upgrade-watch.ts";
 import { configFor, definitionOf, VMS_CONFIG, type VmHost, VmSite, uuidOf } from "./support/vm-site.ts";
 
 let site: VmSite;
@@ -69,7 +69,7 @@ describe("a VM without a lease", () => {
 });
 
 describe("an iSCSI portal that nothing names", () => {
-  it("is reported, degrades the cluster once an upgrade must be over, and disappears when it is configured", async () => {
+  it("is reported, degrades the cluster, and disappears when it is configured", async () => {
     const serial = "<serial type='tcp'><source mode='connect' host='10.99.0.5' service='7000'/></serial>";
     const host = await running(ON_ISCSI.replace("</devices>", `${serial}</devices>`));
     const { portals } = host.components;
@@ -78,29 +78,19 @@ describe("an iSCSI portal that nothing names", () => {
     await portals.poll();
     expect(portals.reported).toEqual({ portals: [{ vm: "vm1", ...PORTAL }] });
     await until("it is in the report", () => portals.notes.length > 0);
-    expect(await host.ask()).toMatchObject({ fencingNotes: [{ vm: "vm1" }], problems: [] });
-    expect(portals.problems(performance.now() + 60_000)).toMatchObject([{ code: "PORTAL_UNNAMED" }]);
+    expect(await host.ask()).toMatchObject({
+      fencingNotes: [{ vm: "vm1" }],
+      problems: [{ code: "PORTAL_UNNAMED" }],
+    });
 
     await host.controller.configure(configFor([4], { machines: { ...VMS_CONFIG, storage: [PORTAL] } }));
     await until("it is held", () => host.kernel.storage?.includes("10.99.0.2 . 3260") === true);
     await portals.poll();
     await until("it is not reported any more", () => portals.notes.length === 0);
   });
-
-  it("causes a warning for each iSCSI VM whose host has an older version", async () => {
-    const host = await running(ON_ISCSI);
-    await host.define("vm2", 2);
-    await until("both are reported", () => host.components.inventory.reports[0]?.records.length === 2);
-    await until("both run", () => host.isOpen(2));
-    await hearNode2(host, []);
-    await until("it is warned of", () => host.components.portals.notes.length > 0);
-    expect(host.components.portals.notes).toMatchObject([
-      { vm: "vm1", message: expect.stringContaining("node 2"), isUnconfined: true },
-    ]);
-  });
 });
 
-describe("beside a host of an older version", () => {
+describe("beside a host with 1.1.0", () => {
   it("a host reports an upgrade, and keeps doing so for a while after the older host is upgraded", async () => {
     const host = await running(ON_ISCSI);
     const { cluster } = host.components.vmLoop;
@@ -111,22 +101,6 @@ describe("beside a host of an older version", () => {
     watch.reported(cluster, 0);
     const upgraded = { members: [], reports: {} };
     expect([100_000, 130_000].map((ms) => watch.reported(upgraded, ms))).toEqual([{ upgrading: true }, {}]);
-  });
-
-  it("a web server is stored by address and port, and one given by name prevents a downgrade", async () => {
-    const cd = `<disk type='network' device='cdrom'><source protocol='http' name='/a.iso'><host name='localhost'/></source>
-      <target dev='sda'/><readonly/></disk>`;
-    const xml = definitionOf("vm1", 1).replace("</devices>", `${cd}</devices>`);
-    const host = await running(xml);
-    const stored = () =>
-      host.components.definitions.peek(host.components.vmLoop.host.vms["vm1"]?.record?.definition ?? "")?.xml;
-    expect(stored()).toContain("localhost");
-    expect((await host.ask()).featuresInUse).toMatchObject([{ feature: "confinement" }]);
-    await hearNode2(host, [], []);
-    await host.define("vm1", 1, xml);
-    await until("it is stored anew", () => stored()?.includes("localhost") === false);
-    expect(stored()).toMatch(/<host name="(127\.0\.0\.1|::1)" port="80"/);
-    expect((await host.ask()).featuresInUse).toEqual([]);
   });
 });
 

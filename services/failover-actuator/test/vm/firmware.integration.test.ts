@@ -250,33 +250,6 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     expect((await two.ask()).problems).toEqual([]);
   });
 
-  it("make a host with an older version the last choice for a start", async () => {
-    await eight.controller.close();
-    const { vmLoop } = four.components;
-    const last = vmLoop.cluster.reports[8];
-    if (last === undefined) throw new Error("node 8 has not reported");
-    vmLoop.toMaster({
-      kind: "report",
-      report: { ...last, incarnation: last.incarnation + 1, features: [] },
-    });
-    await expect
-      .poll(() => vmLoop.master.lacks, POLL)
-      .toMatchObject({ vm1: [{ nodes: [8], only: "start" }] });
-  });
-
-  it("make an older host the first choice for a start if the VM has run there last", async () => {
-    await eight.controller.close();
-    const { vmLoop, firmware, inventory } = four.components;
-    const [last, record] = [vmLoop.cluster.reports[8], inventory.recordOf("vm1")];
-    if (last === undefined || record == null) throw new Error("node 8 or vm1 is not known");
-    vmLoop.toMaster({
-      kind: "report",
-      report: { ...last, incarnation: last.incarnation + 1, features: [] },
-    });
-    const moved = { ...record, placement: { term: 2, number: 0 } };
-    expect(firmware.hostsWithoutState({ node: 8, record: moved })).toEqual([2, 4]);
-  });
-
   it("are not installed while most hosts, which may have newer ones, do not answer", async () => {
     for (const host of [two, four]) await host.controller.close();
     const install = eight.components.firmware.install(withFirmware(1), { term: 1, number: 99 });

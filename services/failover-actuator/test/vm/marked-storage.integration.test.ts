@@ -1,5 +1,5 @@
 /** VMs whose definitions have storage marks. The driver is a stand-in, because this kernel may lack NFS. */
-import { featureOfStorage, QuorateError, type VmRecord } from "@quorate/contracts";
+import { QuorateError, type VmRecord } from "@quorate/contracts";
 import { createStorageDrivers, type StorageDriver, type StorageDriverContext, vmNumber } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
@@ -87,30 +87,21 @@ it("confines an instance before it resumes, although its reconnection fails", as
   expect(nfs.confinements).toBeGreaterThan(0);
 });
 
-describe("what a host of an older version has done", () => {
-  /** Changes the record as such a host does, which ignores the marks. */
+describe("what does not agree with the marks", () => {
+  /** Changes the record regardless of the marks. */
   function rewrite(change: Partial<VmRecord>, before = record()): void {
     const { placement: _p, revision: _r, released: _e, ...settings } = before as VmRecord;
     host.components.vmLoop.toHost({ kind: "define", record: { ...settings, ...change } });
   }
 
-  it("does not count as gated after the upgrade, until the instance has been checked", async () => {
-    const { revision } = record() as VmRecord;
-    host.components.domains.loop.stop();
-    rewrite({ gated: false, storage: "local", storages: ["/srv/vms/vm1"] });
-    await until("it is corrected", () => (record()?.revision ?? 0) > revision && record()?.gated === true);
-    expect(record()).toMatchObject({ storages: [STORAGE], started: { gated: false } });
-    expect(record()?.storages.map(featureOfStorage)).toEqual(["nfs-gate"]);
-  });
-
-  it("is not confined, because the instance has no NFS client of its own", async () => {
+  it("is not confined, if it is an instance without an NFS client of its own", async () => {
     const context = { host: { nowUs: () => 0 }, node: 2, clusterName: "test" } as StorageDriverContext;
     const vm = { vm: "vm1", number: vmNumber(uuidOf(1)), images: [], marks: [MARK] };
     const confined = createStorageDrivers(context).get("nfs")?.confine?.(vm);
     await expect(confined).rejects.toThrow("host's own NFS mount");
   });
 
-  it("is undone if it dropped the need for a storage fence from the record", async () => {
+  it("is corrected, if it is a record without the need for a storage fence", async () => {
     const path = "/dev/vms/vm2";
     const marks = [{ path, luns: LUN, volume: "vms/vm2", reserved: "yes" }];
     nfs.isMounted = false;
@@ -122,7 +113,7 @@ describe("what a host of an older version has done", () => {
     await host.define("vm2", 2, xml);
     const saved = () => host.components.vmLoop.host.vms["vm2"]?.saved;
     await until("it is stored", () => saved()?.fencedByStorage === true);
-    expect(saved()?.storages.map(featureOfStorage)).toEqual(["san-storage"]);
+    expect(saved()?.storages).toEqual([LUN]);
     rewrite({ fencedByStorage: undefined }, saved());
     const current = () => host.components.vmLoop.host.vms["vm2"]?.record;
     await until("it is restored", () => current()?.fencedByStorage === true);

@@ -4,6 +4,7 @@ import { connect, createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { mentioning, temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { newMigrationRelay } from "../../src/vm/migration/relay.ts";
 import { MigrationTunnels } from "../../src/vm/migration/tunnel.ts";
 import { configFor, VmSite } from "./support/vm-site.ts";
 
@@ -49,7 +50,7 @@ describe("the tunnel to another host's libvirt", () => {
     const tunnel = await four.components.tunnels.open("vm1", 2);
     const sent = Buffer.alloc(300_000, "quorate ");
     const heard = await new Promise<Buffer>((resolve) => {
-      const socket = connect(tunnel?.path ?? "");
+      const socket = connect(tunnel.path);
       const parts: Buffer[] = [];
       socket.on("data", (controller: Buffer) => {
         parts.push(controller);
@@ -58,7 +59,7 @@ describe("the tunnel to another host's libvirt", () => {
       socket.write(sent);
     });
     expect(heard.equals(sent)).toBe(true);
-    await tunnel?.close();
+    await tunnel.close();
     await ended;
     there.close();
   });
@@ -70,28 +71,38 @@ describe("the tunnel to another host's libvirt", () => {
       const [two, four] = [await site.host(2, config), await site.host(4, config)];
       two.components.tunnels.close();
       // This handler accepts the source but creates no channel, so a later `MigrationTunnels` does not know the tunnel.
-      const handler = two.bus.serve("failover-actuator", "machine-receive", () => ({}));
+      const handler = two.bus.serve("failover-actuator", "machine-receive", () => ({ port: 1 }));
       await two.bus.barrier();
       const tunnel = await four.components.tunnels.open("vm1", 2);
       handler.unsubscribe();
-      const socket = connect(tunnel?.path ?? "").resume();
+      const socket = connect(tunnel.path).resume();
       socket.write("open");
       const there = what.includes("forgotten")
         ? new MigrationTunnels(two.bus, { runDir: directory }, () => true)
         : null;
       if (there === null) four.components.tunnels.cancel("vm1");
       await once(socket, "close");
-      await tunnel?.close();
+      await tunnel.close();
       there?.close();
     },
     20_000,
   );
 
-  it("is null for a node whose version does not support tunnels", async () => {
+  it("is refused if the target does not answer", async () => {
     const config = configFor([2, 4]);
     const [two, four] = [await site.host(2, config), await site.host(4, config)];
     two.components.tunnels.close();
     await two.bus.barrier();
-    expect(await four.components.tunnels.open("vm1", 2)).toBeNull();
+    await expect(four.components.tunnels.open("vm1", 2)).rejects.toThrow("Node 2 does not answer.");
+  });
+
+  it("is refused if the target starts no relay for a migration that must be encrypted", async () => {
+    const config = configFor([2, 4]);
+    const [two, four] = [await site.host(2, config), await site.host(4, config)];
+    two.components.tunnels.close();
+    two.bus.serve("failover-actuator", "machine-receive", () => ({ port: 1 }));
+    await two.bus.barrier();
+    const opened = four.components.tunnels.open("vm1", 2, newMigrationRelay("127.0.0.1"));
+    await expect(opened).rejects.toMatchObject({ code: "MIGRATION_REFUSED" });
   });
 });

@@ -126,10 +126,10 @@ describe("a host's networks", () => {
 
   it("carry a live migration over the lowest ring that works in both directions", () => {
     const { networks: seen } = networks();
-    expect(seen.migrationTarget(4)?.address).toBe("10.0.0.4");
+    expect(seen.migrationAddress(4)).toBe("10.0.0.4");
     const link = (ring: number, heard: boolean) => ({ ring, hears: true, heard, lossPercent: 0 });
     seen.onPeers(peersWith([], [link(0, false), link(1, true)]));
-    expect(seen.migrationTarget(4)?.address).toBe("10.1.0.4");
-    expect(seen.migrationTarget(9)).toBeNull();
+    expect(seen.migrationAddress(4)).toBe("10.1.0.4");
+    expect(seen.migrationAddress(9)).toBeNull();
   });
 });

@@ -37,10 +37,9 @@ describe("a VM on Open vSwitch", () => {
     expect((await host.define("vm1", 1, ON_OVS)).obstacles).toEqual([]);
     await until("it runs", () => host.isOpen(1) && host.state("vm1") === "running");
     expect(statesAtLoad).toContain("paused");
-    expect((await host.ask()).featuresInUse).toMatchObject([{ feature: "open-vswitch-gate" }]);
   });
 
-  it("does not count as gated on another datapath, or beside a host that may be older, whatever its XML claims", async () => {
+  it("does not count as gated on another datapath, or beside a host that has not reported, whatever its XML claims", async () => {
     const host = await hostWith([]);
     expect((await host.define("vm1", 1, ON_OVS)).obstacles).toHaveLength(1);
     await until("it runs all the same", () => host.state("vm1") === "running");

@@ -1,7 +1,7 @@
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { diskUsers } from "../../src/vm/storage/disk-users.ts";
-import { configFor, definitionOf, VMS_CONFIG, VmSite } from "./support/vm-site.ts";
+import { configFor, definitionOf, VmSite } from "./support/vm-site.ts";
 
 let site: VmSite;
 beforeEach(async () => {
@@ -40,10 +40,4 @@ it("the users of disks include a hot-plugged disk, a domain that Quorate rejects
     { kind: "vm", name: "vm1", isActive: true, paths: ["/dev/vms/a"] },
     { kind: "local-vm", name: "vm1", isActive: true, paths: ["/dev/vms/a"] },
   ]);
-});
-
-it("a listed LUN keeps the cluster from going back, even without a VM", async () => {
-  const machines = { ...VMS_CONFIG, luns: [`naa.${"1".repeat(32)}`] };
-  const host = await site.host(4, configFor([4], { machines }));
-  expect((await host.ask()).featuresInUse).toMatchObject([{ feature: "san-storage" }]);
 });

@@ -1,6 +1,6 @@
 import type { VmsConfig } from "@quorate/contracts";
 import { expect, it } from "vitest";
-import { shutdownGraceInUse } from "../../src/vm/compat/vm-rules.ts";
+import { shutdownGraceInUse } from "../../src/vm/upgrade/features-in-use.ts";
 
 it("a VM's own shutdown_grace keeps the cluster from going back to 1.1.0, and no other rule does", () => {
   const inUse = (rules: VmsConfig["rules"]) => shutdownGraceInUse({ rules });

@@ -1,4 +1,4 @@
-import { type ClusterConfig, hostsWithout, type NodeId, QuorateError } from "@quorate/contracts";
+import { type ClusterConfig, hasSafeDefaults, type NodeId, QuorateError } from "@quorate/contracts";
 import { fetchVmKnowledge, hostVersions, NO_VMS } from "@quorate/queries";
 import { type Bus, QUORATE_VERSION } from "@quorate/runtime";
 
@@ -18,7 +18,7 @@ export async function requireVmRules(bus: Bus, nodeId: NodeId, { before, after }
   const known = before.machines === undefined ? null : await fetchVmKnowledge(bus, nodeId, NO_VMS);
   const all = [...(known?.master?.reports ?? []), ...(known?.own.reports ?? [])];
   const reports = Object.fromEntries(all.map((report) => [report.node, report]));
-  const lacking = hostsWithout("safe-defaults", nodes, reports);
+  const lacking = nodes.filter((node) => !hasSafeDefaults(reports[node]));
   const older = lacking.filter((node) => node in reports);
   if (older.length > 0) {
     throw new QuorateError(

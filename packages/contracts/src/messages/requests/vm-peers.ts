@@ -54,7 +54,7 @@ export const VM_PEER_REQUESTS = {
       /** The relay takes no memory while STP holds back a tap of the VM with this number. */
       vmNumber: z.int().nonnegative().optional(),
     }),
-    /** `port` is for a migration without a relay. An older version may name neither. */
+    /** The answer has `relayPort` if a relay was requested, and `port` otherwise. */
     answer: answer({ relayPort: z.int().optional(), port: z.int().optional() }),
   })),
   /** Locates a device, a logical volume or a volume group of this host on a SAN. */

@@ -1,5 +1,5 @@
 /** The conditions for a live migration that a VM can do without: rebalancing, failback and the return after a drain. */
-import { hostsWithout, type MovePurpose, type NodeId, type VmRecord } from "@quorate/contracts";
+import { type MovePurpose, type NodeId, type VmRecord } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
 import { runsOnLocalDisk, runningSize } from "../../placement.ts";
 import { Layout, type Resident } from "../../planner/layout.ts";
@@ -19,24 +19,17 @@ export interface Wait {
 
 /** Returns why no optional move is planned at present, or null. */
 export function whyNoPlan(context: RelocatorContext): Wait | null {
-  const { quorumStatus, state, nodes } = context;
+  const { quorumStatus, nodes } = context;
   if (quorumStatus.disarmed) return { waits: "automatic failover is off", hint: "Switch it on: quorate arm" };
   const silent = nodes.filter((node) => !answered(context, node) && !isFenced(context, node));
-  if (silent.length > 0)
-    return {
-      waits: `node ${silent.join(", node ")} has not reported yet`,
-      hint: "Try again in a few seconds.",
-    };
-  // An older source would not store the mark, and an older master could restart the VM if the migration failed.
-  const older = hostsWithout("vm-rules", quorumStatus.members, state.cluster.reports);
-  if (older.length === 0) return null;
+  if (silent.length === 0) return null;
   return {
-    waits: `node ${older.join(", node ")} runs an older version`,
-    hint: "Upgrade it: quorate upgrade",
+    waits: `node ${silent.join(", node ")} has not reported yet`,
+    hint: "Try again in a few seconds.",
   };
 }
 
-/** Returns a VM that is being moved, or waits for a lost host or its start order. Until it has its host, the loads are not known. */
+/** Returns a VM that is being moved, or waits for a lost host or its start order. The hosts' loads are unknown until that VM is placed. */
 export function unsettledVm(context: RelocatorContext): string | undefined {
   const { masterState, quorumStatus, known } = context;
   const members = new Set(quorumStatus.members);

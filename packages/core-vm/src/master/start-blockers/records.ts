@@ -17,11 +17,11 @@ export function isDesiredRead({ state, masterState }: RelocatorContext): boolean
 
 /**
  * Returns the record to send with an order, with `applied` set to the commands that it contains. Without `applied`, a
- * new placement would look like the work of an earlier version, and would outrank a command that the previous owner
+ * new placement would look like a record from before the cluster had records, and would outrank a command that the previous owner
  * confirms while the new owner is not heard.
  */
 export function recordToOrder(context: RelocatorContext, vm: VmId): VmRecord | undefined {
-  const { desired, reports } = context.state.cluster;
+  const { desired } = context.state.cluster;
   const record = newestRecord(context, vm)?.record;
   if (record === undefined || record.applied !== undefined || desired === undefined) return record;
   const entry = desiredOf(desired.vms, vm);
@@ -29,9 +29,8 @@ export function recordToOrder(context: RelocatorContext, vm: VmId): VmRecord | u
     const lastDone = Math.max(0, ...Object.values(entry.setEarlierBy ?? {}));
     return { ...record, applied: lacksCommands(record, entry) ? lastDone : entry.serial };
   }
-  // While any host runs an earlier version the records cannot be read, so an entry with outdated commands may exist.
-  const isKnown = Object.values(reports).every(({ features }) => features?.includes("cluster-records"));
-  return desired.term > 0 && isKnown ? { ...record, applied: 0 } : record;
+  // A missing entry means "no commands" only once the records have been read.
+  return desired.term > 0 ? { ...record, applied: 0 } : record;
 }
 
 /** Returns the forgotten VMs whose UUID or disks this VM has, and which may still run somewhere. */

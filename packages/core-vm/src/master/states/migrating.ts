@@ -23,10 +23,7 @@ import { reviewPlaced } from "./placed.ts";
 
 type MigratingEntry = EntryIn<"migrating">;
 
-/**
- * A source that reports progress cancels a stalled migration itself. This limit is for sources that report none, as
- * released versions do.
- */
+/** A source that reports progress cancels a stalled migration itself. This limit is for a source that reports none. */
 const MOVE_LIMIT_US = 600_000_000;
 /**
  * How long the VM of a stopping host keeps being offered to hosts that cannot take it at the moment, because their

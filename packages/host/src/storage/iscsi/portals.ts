@@ -9,10 +9,6 @@ export function usesIscsi(xml: string): boolean {
   return ISCSI.test(xml);
 }
 
-export function usesWebServer(xml: string): boolean {
-  return WEB_MEDIUM.test(xml);
-}
-
 /** Whether the VM's process may have to connect to servers whose addresses are not in its definition. */
 export function hasUnnamedServers(xml: string): boolean {
   return ISCSI.test(xml) || WEB_MEDIUM.test(xml);

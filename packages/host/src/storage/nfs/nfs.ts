@@ -15,7 +15,7 @@ import {
 
 export const nfs: StorageKind = {
   name: "nfs",
-  feature: "nfs-gate",
+  needsAllHosts: true,
   fencesBackingChains: true,
 
   identify(layer, marks) {

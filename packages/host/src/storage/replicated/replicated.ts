@@ -13,7 +13,7 @@ export const DEVICE_DIRECTORY = "/dev/quorate";
 
 export const replicated: StorageKind = {
   name: "replicated",
-  feature: "replicated-disks",
+  needsAllHosts: true,
 
   identify(layer, marks) {
     const mark = markOf(layer, marks);

@@ -10,7 +10,7 @@ import { imageOf, type SanImage, storageName, withReserved } from "./san-marks.t
 /** LUNs that the host's kernel connects to, and thick logical volumes on them. Reservations fence them (ADR 56). */
 export const san: StorageKind = {
   name: "san",
-  feature: "san-storage",
+  needsAllHosts: true,
   identify(layer, marks) {
     const image = imageIn(layer, marks);
     if (image === null) return null;

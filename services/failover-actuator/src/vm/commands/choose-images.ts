@@ -8,6 +8,7 @@ import {
   type VmId,
 } from "@quorate/contracts";
 import { afterCommand, type StoredRecord, unknownVm, isShuttingDown } from "@quorate/core-vm";
+import { completeDefinition } from "@quorate/host";
 import { withOtherImages } from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { type Definitions, type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
@@ -25,7 +26,7 @@ type ChoiceDeps = BasisDeps &
   ReplicaDeps &
   CommitDeps & {
     readonly records: Pick<ClusterRecords, "prepare">;
-    readonly definitions: Pick<Definitions, "get" | "add" | "complete" | "withConfig">;
+    readonly definitions: Pick<Definitions, "get" | "add" | "withConfig">;
     readonly storage: Pick<VmStorage, "recognise">;
   };
 
@@ -62,7 +63,7 @@ async function definitionWith(
   const known = await definitions.get(record.definition, [node]);
   if (switched.length === 0) return known;
   const uuidOf = () => Promise.resolve(known.parsed.uuid);
-  const complete = await definitions.complete(withOtherImages(known.xml, switched), "the definition", uuidOf);
+  const complete = await completeDefinition(withOtherImages(known.xml, switched), "the definition", uuidOf);
   const { xml } = await storage.recognise(complete, { before: known.xml, marksOnly: true });
   return await definitions.add(definitions.withConfig(xml));
 }

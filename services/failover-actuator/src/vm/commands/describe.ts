@@ -1,9 +1,8 @@
 import type { FeatureInUse, ReplicatedVm, VmFilter } from "@quorate/contracts";
 import { describeVms, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
-import { tableForAllHosts } from "../compat/blank-names.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
-import { NEWEST_FIRMWARE_STATE, type OfferWatch } from "../offers/offer-watch.ts";
+import type { OfferWatch } from "../offers/offer-watch.ts";
 import type { PortalWatch } from "../watchers/portal-watch.ts";
 import { describeHost, type HostDeps } from "./describe-host.ts";
 
@@ -17,17 +16,13 @@ interface DescribeDeps extends HostDeps {
   featuresInUse(): FeatureInUse[];
 }
 
-/** A VM whose newest firmware state is on a host of an older version is still started, and is shown as unknown. */
-const isObstacle = ({ what }: { what: string }) => what !== NEWEST_FIRMWARE_STATE;
-
 /** Answers the `machines` request: the VMs, their owners, and their problems as this host sees them. */
 export function describe(deps: DescribeDeps, filter: VmFilter | undefined) {
   const { vmLoop } = deps;
-  const { host, inventory } = vmLoop;
+  const { host } = vmLoop;
   const { answer, vms, newest } = describeVms(vmLoop, {
     filter,
     usesRecords: deps.records.exist,
-    isObstacle,
   });
   const isSelected = ({ vm }: { vm: string }) => vms?.has(vm) !== false;
   const own = answer.reports.find(({ node }) => node === host.config.node) ?? null;
@@ -36,7 +31,6 @@ export function describe(deps: DescribeDeps, filter: VmFilter | undefined) {
     ...answer,
     report: host.instancesSeenAtUs === null ? null : own,
     offers: deps.offers.summary(vms),
-    table: tableForAllHosts(answer.table, inventory),
     obstacles: notes.flatMap(({ vm, obstacles }) =>
       obstacles.length === 0 ? [] : { vm, obstacles: [...obstacles] },
     ),
@@ -59,7 +53,7 @@ function definitionNotes({ definitions, offers }: DescribeDeps, newest: readonly
   return newest.flatMap(({ record: { vm, definition, wanted, gated, storage } }) => {
     const notes = definitions.peek(definition)?.parsed ?? offers.notesOf(definition);
     if (notes === undefined || wanted === "undefined") return [];
-    // The master acts on the record, which a host of an older version may have written, so the record takes precedence.
+    // The master acts on the record, so the record takes precedence over the definition.
     return { vm, obstacles: gated && storage !== "local" ? [] : notes.obstacles, elsewhere: notes.elsewhere };
   });
 }

@@ -4,7 +4,13 @@ import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { lostParts, type NodeId, printable, QuorateError, type VmRecord } from "@quorate/contracts";
 import { serialQueue } from "@quorate/contracts/jobs";
 import { desiredOf, outdatedDiskWarnings, type VmsLoop } from "@quorate/core-vm";
-import { type Hypervisor, keepSnapshots, restoreDisks, type VmDefinition } from "@quorate/host";
+import {
+  completeDefinition,
+  type Hypervisor,
+  keepSnapshots,
+  restoreDisks,
+  type VmDefinition,
+} from "@quorate/host";
 import { type DiskPresence, resolveDefinition, restoreBootFiles } from "@quorate/host/resources";
 import { type PortMarksDeps, withGatedPorts } from "../gates/port-marks.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
@@ -17,7 +23,7 @@ export type StageDeps = BasisDeps &
   PortMarksDeps & {
     readonly vmLoop: Pick<VmsLoop, "host">;
     readonly records: Pick<ClusterRecords, "replications">;
-    readonly definitions: Pick<Definitions, "complete" | "read" | "withConfig" | "stage" | "find" | "get">;
+    readonly definitions: Pick<Definitions, "read" | "withConfig" | "stage" | "find" | "get">;
     readonly hypervisor: Pick<Hypervisor, "resources">;
     readonly storage: Pick<VmStorage, "recognise">;
     readonly presence: Pick<DiskPresence, "keepExistingSnapshots">;
@@ -55,7 +61,7 @@ async function complete(deps: StageDeps, given: string, isRunning: boolean, isEd
   // `virsh dumpxml` of a running VM has the paths of that instance.
   const resolved = await resolveDefinition(restoreDisks(given), "the definition", hypervisor.resources);
   const marked = await withGatedPorts(resolved, deps, isRunning);
-  const completed = await definitions.complete(marked, "the definition", (name) => uuidOf(deps, name));
+  const completed = await completeDefinition(marked, "the definition", (name) => uuidOf(deps, name));
   const first = definitions.read(completed, "the definition");
   const current = await currentDefinition(deps, first.name);
   // The new definition's file may predate the VM's snapshot overlays. An edit comes from the host that sees them.

@@ -1,8 +1,7 @@
 /** Serves the firmware state (UEFI variables and TPM state) to other hosts and to operators' commands. */
-import { type FeatureInUse, type FirmwareContent, quotedForShell } from "@quorate/contracts";
-import type { Inventory } from "@quorate/core-vm";
+import type { FirmwareContent } from "@quorate/contracts";
 import type { Bus, BusSubscription } from "@quorate/runtime";
-import { FIRMWARE_FEATURE, type FirmwareSync } from "./firmware-sync.ts";
+import type { FirmwareSync } from "./firmware-sync.ts";
 import { contentFor } from "./rules.ts";
 
 export function serveFirmware(bus: Bus, firmware: FirmwareSync): BusSubscription[] {
@@ -42,25 +41,4 @@ export async function canMoveVariables(firmware: FirmwareSync, xml: string): Pro
   if (files === null || nvram === undefined) return false;
   const { state, isCertain } = await firmware.collect(files);
   return state === null ? isCertain : contentFor(nvram, state.files)?.slot === nvram.slot;
-}
-
-/**
- * Lists the renamed or restored VMs that prevent a downgrade. Any other VM has its files where an older version expects
- * them, on the host where it last ran.
- */
-export function firmwareInUse(firmware: FirmwareSync, inventory: Pick<Inventory, "all">): FeatureInUse[] {
-  const vms = inventory.all().flatMap(({ record: { vm, definition, wanted } }) => {
-    const uuid = wanted === "undefined" ? undefined : firmware.ofDigest(definition)?.uuid;
-    const stored = uuid === undefined ? undefined : firmware.store.header(uuid);
-    return stored === undefined || stored.vm === vm ? [] : [vm];
-  });
-  const [first] = vms;
-  if (first === undefined) return [];
-  return [
-    {
-      feature: FIRMWARE_FEATURE,
-      message: `After a rename or restore, libvirt does not have the UEFI variables or TPM state of ${vms.join(", ")} yet.`,
-      remedy: `Start each of them once: quorate vm start ${quotedForShell(first)}`,
-    },
-  ];
 }

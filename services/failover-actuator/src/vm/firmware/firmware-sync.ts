@@ -1,12 +1,10 @@
 import {
   type ClusterConfig,
-  comparePlacements,
   type FirmwareClaim,
   type FirmwareContent,
   type FirmwareIndex,
   type FirmwareState,
   type FirmwareVersion,
-  hostsWithout,
   type NodeId,
   type PlacementName,
   QuorateError,
@@ -36,7 +34,6 @@ import {
 } from "./rules.ts";
 import { FirmwareStore } from "./store.ts";
 
-export const FIRMWARE_FEATURE = "firmware-state";
 const POLL_MS = 1000;
 const NOTICE_DELAY_MS = 20;
 /**
@@ -143,9 +140,8 @@ export class FirmwareSync {
     return [...failing, { code, message: text, facts: { subject: "firmware" } }];
   }
 
-  onReport({ node, features, firmware }: Pick<VmReport, "node" | "features" | "firmware">): void {
-    if (features?.includes(FIRMWARE_FEATURE) === true) this.onRevision(node, firmware ?? "");
-    else this.#peers.indexes.delete(node);
+  onReport({ node, firmware = "" }: Pick<VmReport, "node" | "firmware">): void {
+    this.onRevision(node, firmware);
   }
 
   onRevision(node: NodeId, revision: string): void {
@@ -172,17 +168,6 @@ export class FirmwareSync {
     const hosts = this.#hosts();
     const indexes = new Map([...this.#peers.indexes].filter(([host]) => hosts.includes(host)));
     return isSaved({ uuid, node, record }, indexes.set(this.#options.bus.nodeId, this.#own), hosts);
-  }
-
-  /** The hosts that would start this VM without its newest state while some host runs an older version. */
-  hostsWithoutState({ node, record }: StoredRecord): NodeId[] {
-    const uuid = this.ofDigest(record.definition)?.uuid;
-    if (uuid === undefined) return [];
-    const [older, stored] = [this.#olderHosts(), this.store.header(uuid)?.version];
-    const isUnsaved = stored === undefined || comparePlacements(stored.placement, record.placement) < 0;
-    // A host of an older version sends no state, so what the VM wrote on it exists only there.
-    if (isUnsaved && older.includes(node)) return this.#hosts().filter((host) => host !== node);
-    return stored === undefined ? [] : older;
   }
 
   /** Returns this host's state of a VM, including its latest writes here, if that is newer than `after`. */
@@ -295,19 +280,11 @@ export class FirmwareSync {
     return this.#options.config().nodes.map(({ id }) => id);
   }
 
-  #olderHosts(): NodeId[] {
-    const { reports } = this.#options.vmLoop.cluster;
-    const heard = this.#hosts().filter((node) => node in reports);
-    return hostsWithout(FIRMWARE_FEATURE, heard, reports);
-  }
-
-  /** The other hosts in the view, except those that are known to run an older version. */
+  /** The other hosts in the view. */
   #members(): NodeId[] {
     const { bus, vmLoop } = this.#options;
-    const [members, older] = [vmLoop.cluster.members ?? this.#hosts(), this.#olderHosts()];
-    return this.#hosts().filter(
-      (node) => node !== bus.nodeId && members.includes(node) && !older.includes(node),
-    );
+    const members = vmLoop.cluster.members ?? this.#hosts();
+    return this.#hosts().filter((node) => node !== bus.nodeId && members.includes(node));
   }
 
   #sources(): Source[] {

@@ -113,7 +113,7 @@ export function newestOf(uuid: string, indexes: ReadonlyMap<NodeId, KnownIndex>)
 
 /**
  * Whether another host would start the VM with its current state: a majority has the newest version, and that version
- * is from the current run. `indexes` has an entry for each host whose release saves firmware state.
+ * is from the current run. `indexes` has an entry for each host whose index is known.
  */
 export function isSaved(
   { uuid, node, record }: { readonly uuid: string; readonly node: NodeId; readonly record: VmRecord },

@@ -45,8 +45,6 @@ export class GateRuleset {
   readonly #isKernelPortal = watchKernelPortals();
   #configured: readonly StorageEndpoint[] = [];
   #loaded = "";
-  /** Unknown until the first report. */
-  #expectsDowngrade: boolean | undefined;
   /** The VMs with such ports at the last attempt to hook them, as JSON. It is empty when another attempt is due. */
   #hookedLast = "";
   #unhooked: ReadonlyMap<string, QuorateError> = new Map();
@@ -273,13 +271,6 @@ export class GateRuleset {
     if (this.#inKernel !== null) await this.load();
   }
 
-  /** A released version must find tables that it knows. A load that fails is repeated after a renewal. */
-  expectDowngrade(isExpected: boolean): void {
-    if (this.#expectsDowngrade === isExpected) return;
-    this.#expectsDowngrade = isExpected;
-    this.refresh().catch(() => undefined);
-  }
-
   async #loadNow(): Promise<void> {
     if (!(await this.isNeeded())) return;
     const vms = [...this.#vms.values()]
@@ -302,7 +293,7 @@ export class GateRuleset {
       .filter((endpoint) => !this.#isKernelPortal(endpoint));
     const libvirtUser = networks.length === 0 ? undefined : libvirtAccount().user;
     const admittedUsers = this.#admitsLibvirtUser ? [libvirtAccount().user] : [];
-    const options = { libvirtUser, admittedUsers, expectsDowngrade: this.#expectsDowngrade };
+    const options = { libvirtUser, admittedUsers };
     const wanted = JSON.stringify([vms, endpoints, networks, options]);
     if (wanted === this.#loaded) return;
     const atMs = performance.now();

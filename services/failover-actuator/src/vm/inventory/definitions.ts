@@ -59,11 +59,7 @@ export class Definitions {
   /** The digests of the definitions that are known to agree with the configuration. */
   readonly #configured = new Set<string>();
 
-  readonly #allConfine: () => boolean;
-
-  /** `allConfine` returns false while a host of an earlier version is reporting. */
-  constructor(store: RecordStore, ask: AskForDefinition, allConfine = () => true) {
-    this.#allConfine = allConfine;
+  constructor(store: RecordStore, ask: AskForDefinition) {
     this.#store = store;
     this.#ask = ask;
   }
@@ -161,17 +157,12 @@ export class Definitions {
     return readDefinition(xml, name, this.#sharedMounts);
   }
 
-  /** Calls `completeDefinition` so that every host, including one of an earlier version, can start the result. */
-  complete(xml: string, fileName: string, uuidOf: (name: string) => Promise<string>): Promise<string> {
-    return completeDefinition(xml, fileName, uuidOf, !this.#allConfine());
-  }
-
   /**
    * Stores the changed definition of a running VM, even if it is unreadable. No VM is started from an unreadable one.
    */
   async addLive(xml: string): Promise<KnownDefinition | UnreadableDefinition> {
     try {
-      return await this.add(await this.complete(xml, "the running VM", () => Promise.resolve("")));
+      return await this.add(await completeDefinition(xml, "the running VM", () => Promise.resolve("")));
     } catch (error) {
       if (!isBroken(error)) throw error;
       return this.#noteUnreadable(await this.#store.writeDefinition(xml), xml, error);

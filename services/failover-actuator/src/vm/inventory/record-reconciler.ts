@@ -14,7 +14,6 @@ import {
   type KnownDefinition,
   recordsToGate,
   relocatabilityOf,
-  storagesOf,
 } from "./definitions.ts";
 import type { GateRuleset } from "../gates/ruleset.ts";
 
@@ -98,7 +97,7 @@ export class RecordReconciler {
         void this.#reconfigure();
         continue;
       }
-      const change = correctionOf(record, relocatabilityOf(known.parsed), storagesOf(known.parsed));
+      const change = correctionOf(record, relocatabilityOf(known.parsed));
       if (change === null) this.#checked.records.add(record);
       else vmLoop.toHost(correcting(record, change));
     }

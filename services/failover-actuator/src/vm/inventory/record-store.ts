@@ -22,7 +22,6 @@ import {
   writeReservedStateFile,
 } from "@quorate/runtime";
 import { definitionDigest } from "@quorate/host/resources";
-import { isForgottenWithBlanks } from "../compat/blank-names.ts";
 
 const DIGEST = /^[0-9a-f]{64}$/;
 
@@ -94,13 +93,11 @@ export class RecordStore {
 
   /** The write is durable when it resolves. Throws QuorateError DISK_FULL. */
   async writeRecords({ records, marks, arrivals, coversWatchdog }: VmInventory): Promise<void> {
-    const forgotten = records.filter(isForgottenWithBlanks);
     await writeReservedStateFile(join(this.#directory, "records.state"), {
-      records: records.filter((record) => !isForgottenWithBlanks(record)),
+      records,
       ...(marks && { marks }),
       ...(arrivals && { arrivals }),
       ...(coversWatchdog === true && { coversWatchdog }),
-      ...(forgotten.length === 0 ? {} : { forgotten }),
     });
   }
 

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import {
+  hasSafeDefaults,
   MIGRATION_PORTS,
   type MigrationNote,
   type MigrationProgress,
@@ -15,7 +16,6 @@ import type { Hypervisor } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
 import { MigrationNotes } from "./notes.ts";
-import { anyPort } from "./ports.ts";
 import { type Processors, runsWith } from "./processors.ts";
 import { newMigrationRelay } from "./relay.ts";
 import type { MigrationTunnels } from "./tunnel.ts";
@@ -27,10 +27,8 @@ export interface MigrationsOptions {
   readonly definitions: Pick<Definitions, "peek">;
   readonly processors: Pick<Processors, "checkDeparture">;
   readonly tunnels: Pick<MigrationTunnels, "open" | "cancel">;
-  /**
-   * The address at which another node receives migrations, and the port of its libvirtd if it runs an older version.
-   */
-  targetOf(node: NodeId): { address: string; port: number } | null;
+  /** The address at which another node receives migrations, or null if it is not in the node list. */
+  addressOf(node: NodeId): string | null;
   reportOf(node: NodeId): VmReport | undefined;
   /** This host's own record of a VM. */
   recordOf(vm: VmId): VmRecord | null;
@@ -123,35 +121,26 @@ export class Migrations {
   async #send(step: MigrateStep, onConfirmed: () => void, onClosed: () => void): Promise<void> {
     const { vm, to, placement, target, bandwidthMibPerS } = step;
     const { hypervisor, tunnels } = this.#options;
-    const host = this.#options.targetOf(to);
-    if (host === null)
+    const address = this.#options.addressOf(to);
+    if (address === null)
       throw new QuorateError("NODE_UNKNOWN", `Node ${to} is not in the node list.`, "Name another node.");
     await this.#options.processors.checkDeparture(vm, to);
-    const encryption = this.#options.isEncrypted() ? newMigrationRelay(host.address) : undefined;
+    const encryption = this.#options.isEncrypted() ? newMigrationRelay(address) : undefined;
     const tunnel = await tunnels.open(vm, to, encryption, this.#options.numberToAwait(vm));
-    const relay = tunnel?.relay ?? undefined;
+    const relay = tunnel.relay ?? undefined;
     const ended = new AbortController();
     void this.#poll(vm, ended.signal);
     try {
-      // A target that is only out of reach must not be taken for an older version.
-      const report = this.#options.reportOf(to);
-      if (
-        encryption &&
-        !relay &&
-        (report === undefined || report.features?.includes("migration-relay") === true)
-      )
-        throw new QuorateError("MIGRATION_REFUSED", `Node ${to} does not answer.`, "Try again.");
-      const destination = { address: host.address, port: tunnel?.port ?? anyPort() };
+      const destination = { address, port: tunnel.port };
       this.#notes.add({ vm, placement, to, target, destination });
       await hypervisor.migrate(vm, {
         ...destination,
-        libvirt: tunnel === null ? { port: host.port } : { socket: tunnel.path },
+        libvirtSocket: tunnel.path,
         user: relay?.user,
         loopback: relay && encryption?.loopback,
         definition: this.#definitionOf(vm),
         bandwidthMibPerS: bandwidthMibPerS ?? this.#options.bandwidthMibPerS(),
-        copiesBootFiles: report?.features?.includes("boot-file-copies") === true,
-        knowsErrorDefaults: report?.features?.includes("safe-defaults") === true,
+        knowsErrorDefaults: hasSafeDefaults(this.#options.reportOf(to)),
         resultFile: this.#notes.resultFileOf(vm),
         onConfirmed: () => {
           ended.abort();
@@ -167,7 +156,7 @@ export class Migrations {
       throw withRelayFailure(error, relay?.failure() ?? "");
     } finally {
       ended.abort();
-      await tunnel?.close();
+      await tunnel.close();
     }
   }
 

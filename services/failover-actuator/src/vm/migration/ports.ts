@@ -1,5 +1,4 @@
 /** The ports for unencrypted live migrations. Quorate names one, so that it can tell its connection from others. */
-import { randomInt } from "node:crypto";
 import { createServer } from "node:net";
 import { MIGRATION_PORTS } from "@quorate/contracts";
 
@@ -13,11 +12,6 @@ export async function nextFreePort(): Promise<number> {
     const port = MIGRATION_PORTS.last - (turn++ % COUNT);
     if (tries === COUNT || (await isFree(port))) return port;
   }
-}
-
-/** For the target of an older version, which names none. */
-export function anyPort(): number {
-  return MIGRATION_PORTS.last - randomInt(COUNT);
 }
 
 function isFree(port: number): Promise<boolean> {

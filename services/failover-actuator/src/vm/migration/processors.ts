@@ -8,17 +8,14 @@ import {
   type VmId,
   type VmRecord,
   type VmReport,
-  withPeersHostFlags,
 } from "@quorate/contracts";
 import { hostProcessor, type Hypervisor, needsSameProcessor, usesHostModel } from "@quorate/host";
-import type { Bus } from "@quorate/runtime";
 import type { Definitions } from "../inventory/definitions.ts";
 import { GuestFlags } from "./guest-flags.ts";
 
 export interface ProcessorsOptions {
-  readonly bus: Pick<Bus, "request" | "nodeId">;
   readonly hypervisor: Pick<Hypervisor, "live" | "resources">;
-  readonly definitions: Pick<Definitions, "peek" | "find">;
+  readonly definitions: Pick<Definitions, "peek">;
   reports(): Readonly<Record<NodeId, VmReport | undefined>>;
   logFailure(error: unknown): void;
 }
@@ -27,11 +24,6 @@ type CpuMode = "unchanged" | "host-model" | "named";
 
 /** In these states libvirt has fixed the instance's CPU. */
 const HAS_CPU: readonly InstanceState[] = ["running", "paused", "migrating"];
-
-/**
- * A host of a released version reports its processor only together with all of libvirt's definitions, which is slow.
- */
-const DISCOVER_TIMEOUT_MS = 15_000;
 
 /** Makes sure that a live-migrated guest can run on the other host's processor. */
 export class Processors {
@@ -58,7 +50,7 @@ export class Processors {
     "processor" | "hostCpuVms" | "hostModels"
   > {
     if (this.#known === undefined) return {};
-    const { definitions, reports, bus } = this.#options;
+    const { definitions } = this.#options;
     const vmsWith = (mode: CpuMode) =>
       records.flatMap((record) => {
         const definition = record.released === null ? definitions.peek(runsWith(record)) : undefined;
@@ -68,34 +60,19 @@ export class Processors {
     // A host has no capacity until its libvirt has answered, and one without libvirt never has.
     if (memoryMib > 0)
       this.#guestFlags.follow(new Set(vmsWith("host-model").filter((vm) => running.has(vm))));
-    const peers = Object.values(reports()).flatMap((report) =>
-      report?.node === bus.nodeId ? [] : (report?.processor ?? []),
-    );
     const [hostCpuVms, { hostModels }] = [vmsWith("unchanged"), this.#guestFlags];
     return {
-      processor: withPeersHostFlags(this.#withGuestFlags(this.#known), peers),
+      processor: this.#withGuestFlags(this.#known),
       ...(hostCpuVms.length === 0 ? {} : { hostCpuVms }),
       ...(hostModels.length === 0 ? {} : { hostModels }),
     };
   }
 
-  /** Checks an outgoing migration by the live XML, because an older master does not compare processors. */
+  /** Checks an outgoing migration by the live XML, because the master may have ordered it before it knew both processors. */
   async checkDeparture(vm: VmId, to: NodeId): Promise<void> {
     const [live] = await this.#options.hypervisor.live([vm]);
     if (live !== undefined && needsSameProcessor(live.xml))
-      refuseUnlike(vm, to, this.#withGuestFlags(await this.#processor), await this.#processorOf(vm, to));
-  }
-
-  /** Checks an incoming migration. A source of a released version does not compare processors, so the target does. */
-  async checkArrival(record: VmRecord, from: NodeId): Promise<void> {
-    if (this.#options.reports()[from]?.processor !== undefined) return;
-    if (this.#modeOf(await this.#options.definitions.find(runsWith(record), [from])) !== "unchanged") return;
-    refuseUnlike(
-      record.vm,
-      this.#options.bus.nodeId,
-      await this.#processorOf(record.vm, from),
-      await this.#processor,
-    );
+      refuseUnlike(vm, to, this.#withGuestFlags(await this.#processor), this.#processorOf(vm, to));
   }
 
   #modeOf(definition: { readonly xml: string }): CpuMode {
@@ -113,18 +90,13 @@ export class Processors {
     return guestFlags === null ? processor : { ...processor, guestFlags };
   }
 
-  async #processorOf(vm: VmId, node: NodeId): Promise<Processor> {
-    const { bus, reports } = this.#options;
-    const reported = reports()[node]?.processor;
+  #processorOf(vm: VmId, node: NodeId): Processor {
+    const reported = this.#options.reports()[node]?.processor;
     if (reported !== undefined) return reported;
-    const answer = await bus
-      .request("failover-actuator", "machine-discover", node, {}, DISCOVER_TIMEOUT_MS)
-      .catch(() => null);
-    if (answer?.processor !== undefined) return { name: answer.processor };
     throw new QuorateError(
       "MIGRATION_REFUSED",
-      `${usesHostCpu(vm)}, and node ${node} does not say which processor it has.`,
-      `Upgrade Quorate on node ${node}. ${restartHint(vm)}`,
+      `${usesHostCpu(vm)}, and node ${node} has not reported its processor yet.`,
+      "Try again in a few seconds.",
     );
   }
 }

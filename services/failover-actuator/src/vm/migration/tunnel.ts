@@ -12,7 +12,7 @@ import {
   VmTunnelSchema,
 } from "@quorate/contracts";
 import type { Account, Bus, BusSubscription, ServiceContext } from "@quorate/runtime";
-import { anyPort, nextFreePort } from "./ports.ts";
+import { nextFreePort } from "./ports.ts";
 import { type Relay, startSourceRelay, startTargetRelay } from "./relay.ts";
 
 /** libvirt's root-only sockets, in the order that its clients use. Beside virtqemud, the second is only a proxy's. */
@@ -87,28 +87,28 @@ export class MigrationTunnels {
     ];
   }
 
-  /** Returns null if the node's version does not support tunnels. Throws QuorateError if the node refuses. */
-  async open(vm: string, to: NodeId, encryption?: MigrationRelay, vmNumber?: number): Promise<Tunnel | null> {
+  /** Throws QuorateError if the node refuses or does not answer. */
+  async open(vm: string, to: NodeId, encryption?: MigrationRelay, vmNumber?: number): Promise<Tunnel> {
     const id = randomUUID();
     const withdraw = () => this.#send(to, { id, from: this.#bus.nodeId, number: 0, data: null });
     let relay: Relay | null = null;
     try {
       const body = { vm, id, from: this.#bus.nodeId, relay: encryption, vmNumber };
-      const { relayPort, port = relayPort ?? anyPort() } = await this.#bus.request(
+      const answer = await this.#bus.request(
         "failover-actuator",
         "machine-receive",
         to,
         body,
         REQUEST_TIMEOUT_MS,
       );
-      if (encryption !== undefined && relayPort !== undefined)
-        relay = await startSourceRelay(encryption, relayPort, this.#relayUser);
+      const port = encryption === undefined ? answer.port : answer.relayPort;
+      if (port === undefined) throw noAnswer(to);
+      if (encryption !== undefined) relay = await startSourceRelay(encryption, port, this.#relayUser);
       return await this.#listen({ vm, to, id, relay, port }, withdraw);
     } catch (error) {
       relay?.close();
       withdraw();
-      if (error instanceof QuorateError && error.code === "BUS_UNREACHABLE") return null;
-      throw error;
+      throw error instanceof QuorateError && error.code === "BUS_UNREACHABLE" ? noAnswer(to) : error;
     }
   }
 
@@ -223,4 +223,8 @@ export class MigrationTunnels {
   #send(to: NodeId, message: VmTunnel): boolean {
     return this.#bus.publish(vmSubject(this.#bus.clusterName, to, "tunnel"), VmTunnelSchema, message);
   }
+}
+
+function noAnswer(node: NodeId): QuorateError {
+  return new QuorateError("MIGRATION_REFUSED", `Node ${node} does not answer.`, "Try again.");
 }

@@ -39,7 +39,7 @@ export interface OfferWatchOptions {
   readonly inventory: Pick<Inventory, "all">;
   readonly resources: HostResources;
   readonly runDir: string;
-  readonly firmware: Pick<FirmwareSync, "isSaved" | "hostsWithoutState">;
+  readonly firmware: Pick<FirmwareSync, "isSaved">;
   /**
    * Returns a definition's text without caching it, or null if no host has it. `recordHolder` is the likeliest source.
    */
@@ -56,8 +56,6 @@ type Notes = Pick<VmDefinition, "obstacles" | "elsewhere"> & {
 };
 type Lack = { what: string; nodes: NodeId[]; only?: "start" | "live" };
 
-export const NEWEST_FIRMWARE_STATE =
-  "the newest UEFI variables and TPM state, which are not copied to or from an older version of Quorate";
 const POLL_MS = 1000;
 /** The delay before a failed fetch of a definition or an offer is retried. */
 const FETCH_AGAIN_MS = 5000;
@@ -339,21 +337,10 @@ export class OfferWatch {
       const keys = this.#watchForAWhile(requirementsOfLinks(links));
       needs.live.push({ ...this.#needsOf(stored, stored.record.definition), keys });
     }
-    const outdated = managed.flatMap((stored) => {
-      const nodes = this.#options.firmware.hostsWithoutState(stored);
-      return nodes.length === 0
-        ? []
-        : [
-            [stored.record.vm, [{ what: NEWEST_FIRMWARE_STATE, nodes, only: "start" as const }]] as [
-              string,
-              Lack[],
-            ],
-          ];
-    });
-    const basis = basisOf(offers, [needs, outdated]);
+    const basis = basisOf(offers, needs);
     if (basis === this.#basis) return;
     this.#basis = basis;
-    const lacks = new Map(outdated);
+    const lacks = new Map<string, Lack[]>();
     for (const use of ["both", "start", "live"] as const) {
       for (const { kind, what, nodes, vms } of summariseOffers(needs[use], offers).lacking) {
         if (use === "live" && kind === VALID_DEFINITION) continue;

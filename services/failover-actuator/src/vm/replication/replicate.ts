@@ -3,7 +3,6 @@ import { posix } from "node:path";
 import {
   type ClusterConfig,
   type DiskCopy,
-  hostsWithout,
   type Issuer,
   type NodeId,
   QuorateError,
@@ -63,7 +62,7 @@ export async function replicate(bus: Bus, deps: ReplicateDeps, request: Replicat
 async function begin(bus: Bus, deps: ReplicateDeps, subject: Subject, request: ReplicateRequest) {
   const { vm, to, directory, isDryRun, by } = request;
   const { node, known } = subject;
-  refuseOlderHosts(deps);
+  refuseUnheardHosts(deps);
   const local = localDisksOf(known.xml, vm);
   if (local.length === 0 || local.length > DISKS_MAXIMUM)
     throw new QuorateError(
@@ -169,13 +168,13 @@ function planOf(
   };
 }
 
-function refuseOlderHosts({ vmLoop, otherNodes }: ReplicateDeps): void {
-  const older = hostsWithout("replicated-disks", otherNodes(), vmLoop.cluster.reports);
-  if (older.length === 0) return;
+function refuseUnheardHosts({ vmLoop }: ReplicateDeps): void {
+  const unheard = vmLoop.cluster.unheardHosts();
+  if (unheard.length === 0) return;
   throw new QuorateError(
     "UNSAFE",
-    `Node ${older.join(", node ")} runs an older version or has not reported yet. Nothing was changed.`,
-    "Start all hosts and upgrade them: quorate upgrade",
+    `Node ${unheard.join(", node ")} has not reported yet. Nothing was changed.`,
+    "Start all hosts. See: quorate status",
   );
 }
 

@@ -2,7 +2,7 @@ import {
   type ClusterConfig,
   type CopyReport,
   type CopyVerification,
-  hostsWithout,
+  isPreviousRelease,
   type NodeId,
   QuorateError,
   quotedForShell,
@@ -113,10 +113,7 @@ export class ReplicatedDisks {
       records: () => records.replications.values(),
       copies: () => this.copies.state,
       isOn: () => config().machines?.replicationEncryption !== "off" && !options.isClearAsked(),
-      isOlder: (peer) => {
-        const { reports } = vmLoop.cluster;
-        return reports[peer] !== undefined && hostsWithout("safe-defaults", [peer], reports).length > 0;
-      },
+      isOlder: (peer) => isPreviousRelease(vmLoop.cluster.reports[peer]),
       ask: options.askPeer,
       onReason: (reason, replication) => this.#logReason(reason, replication),
     });

@@ -22,9 +22,7 @@ export function storageCatalog(deps: StorageCatalogDeps): StorageCatalog {
       deps.inventory.reports.filter(({ node }) => !silent.includes(node)),
     ),
     unreadVms,
-    olderHosts: deps.inventory.reports.flatMap(({ node, features, storageGone }) =>
-      features !== undefined || silent.includes(node) ? [] : { node, gone: storageGone },
-    ),
+    olderHosts: [],
   };
 }
 

@@ -1,17 +1,14 @@
 import {
-  type FeatureInUse,
-  hostsWithout,
   type InstanceState,
   type NodeId,
   QuorateError,
   type Reason,
-  type VmFeature,
   type VmId,
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
 import { coalesced } from "@quorate/contracts/jobs";
-import { samePlacement, type VmOutcome, type VmsLoop, type VmStep, type Inventory } from "@quorate/core-vm";
+import { samePlacement, type VmOutcome, type VmsLoop, type VmStep } from "@quorate/core-vm";
 import { type DefinedVm, type HostStorage, kindOf, type VmGate } from "@quorate/host";
 import type { GateRuleset } from "../gates/ruleset.ts";
 import type { Definitions } from "../inventory/definitions.ts";
@@ -22,9 +19,8 @@ export interface VmStorageOptions {
   readonly definitions: Pick<Definitions, "peek" | "find" | "storageConfig">;
   readonly ruleset: Pick<GateRuleset, "numberOf">;
   readonly gate: Pick<VmGate, "endAttempts">;
-  loop(): Pick<VmsLoop, "host" | "cluster">;
+  loop(): Pick<VmsLoop, "host" | "cluster" | "inventory">;
   otherNodes(): readonly NodeId[];
-  kindsInUse(): readonly FeatureInUse[];
   logFailure(error: unknown, what: string): void;
 }
 
@@ -110,21 +106,29 @@ export class VmStorage {
 
   /** Marks the shared storage that this host finds behind a definition's paths. */
   recognise(xml: string, options: Parameters<HostStorage["recognise"]>[2]) {
-    return this.host.recognise(xml, (feature) => this.#allHave(feature), options);
+    return this.host.recognise(xml, (kind) => this.#mayMark(kind), options);
   }
 
   /** Sets the marks of a parsed definition, and checks nothing else. */
   mark(domain: Parameters<HostStorage["mark"]>[0]) {
-    return this.host.mark(domain, (feature) => this.#allHave(feature), { marksOnly: true });
+    return this.host.mark(domain, (kind) => this.#mayMark(kind), { marksOnly: true });
   }
 
-  /** A host that is silent has a feature which is in use, because it had it then. If it has lost it, the master notices. */
-  #allHave(feature: VmFeature): boolean {
-    const { loop, otherNodes, kindsInUse } = this.#options;
-    const { reports } = loop().cluster;
-    const without = hostsWithout(feature, otherNodes(), reports);
-    if (without.some((node) => node in reports)) return false;
-    return without.length === 0 || kindsInUse().some((each) => each.feature === feature);
+  /**
+   * The first VM on a kind of storage gets its marks only once every host has reported, because nothing is known about the
+   * version of any other. A VM that has such marks shows that all hosts had reported then.
+   */
+  #mayMark(kind: string): boolean {
+    const { loop, definitions } = this.#options;
+    const { cluster, inventory } = loop();
+    if (cluster.unheardHosts().length === 0) return true;
+    return inventory.all().some(({ record: { wanted, definition, started } }) => {
+      const digests = wanted === "undefined" ? [] : [definition, started?.definition ?? definition];
+      const disks = digests.flatMap((digest) => definitions.peek(digest)?.parsed.disks ?? []);
+      return disks.some(({ images }) =>
+        images.some(({ storage }) => storage && kindOf(storage)?.name === kind),
+      );
+    });
   }
 
   /** An unknown definition fails the whole step, because nobody can tell where its VM writes. */
@@ -269,26 +273,4 @@ export class VmStorage {
 
 function hasStarted(state: InstanceState | undefined): boolean {
   return state === "running" || state === "paused" || state === "migrating";
-}
-
-/** The kinds of storage that VMs are marked for, and that an older version would not fence. */
-export function storageKindsInUse(inventory: Inventory, definitions: Definitions): FeatureInUse[] {
-  const uses = inventory.all().flatMap(({ record: { vm, wanted, definition, started } }) => {
-    const digests = wanted === "undefined" ? [] : [definition, started?.definition ?? definition];
-    const disks = digests.flatMap((digest) => definitions.peek(digest)?.parsed.disks ?? []);
-    const kinds = disks.flatMap(({ images }) =>
-      images.flatMap(({ storage }) => (storage && kindOf(storage)) ?? []),
-    );
-    return [...new Set(kinds)].flatMap(({ name, feature }) =>
-      feature === undefined ? [] : { vm, name, feature },
-    );
-  });
-  return [...Map.groupBy(uses, ({ feature }) => feature)].map(([feature, each]) => ({
-    feature,
-    message: `The disks of ${each.map(({ vm }) => vm).join(", ")} are on ${each[0]?.name} storage, which an older version cannot fence.`,
-    remedy:
-      feature === "replicated-disks"
-        ? "Run quorate vm unreplicate for these VMs, and restart them."
-        : "Remove these VMs with quorate vm forget, and define them again afterwards.",
-  }));
 }

@@ -21,7 +21,7 @@ export class StoredResults {
   readonly #verifyingSince: number;
   readonly #known = new Map<string, StoredVerification & { copy: string }>();
 
-  /** `verifyingSince` changes whenever an earlier version has run on this host. */
+  /** `verifyingSince` is the first incarnation after the last one of a release that could leave holes in a copy. */
   constructor(stateDirectory: string, verifyingSince: number) {
     this.#directory = join(stateDirectory, "replication");
     this.#verifyingSince = verifyingSince;

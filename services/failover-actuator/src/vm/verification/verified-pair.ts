@@ -49,11 +49,7 @@ export class VerifiedPair implements CopyPair {
     const record = this.#deps.replicated.active.find(({ id }) => id === this.record.id);
     if (record === undefined || !isAbout({ copies: [this.own.id, this.other.id] }, record.copies))
       throw replaced();
-    const copies = reportedCopies(this.#deps.vmLoop.cluster, record);
-    // What has been compared so far says nothing once an earlier version manages a copy.
-    if (copies.some(({ report }) => report !== undefined && report.verification === undefined))
-      throw new QuorateError("MACHINE_BUSY", "A host runs an earlier version of Quorate.", "Upgrade it.");
-    return whyNotComparable(copies) === null;
+    return whyNotComparable(reportedCopies(this.#deps.vmLoop.cluster, record)) === null;
   }
 
   askOwn(question: CopyQuestion): Promise<string[]> {

@@ -57,7 +57,6 @@ export class Networks {
     if (lacksRingZero(message, config(), true)) void this.#inspectCarriers();
     else this.#unplugged = [];
     this.#tellHost(message);
-    // The membership service of an earlier version does not report networks.
     if (networks !== undefined) this.#watch(networks);
     if (shouldWithdraw(vmLoop.host, message, vmLoop.cluster.reports)) withdraw();
   }
@@ -122,11 +121,9 @@ export class Networks {
   }
 
   /** The address at which another node receives live migrations, or null if it is not in the node list. */
-  migrationTarget(node: NodeId): { address: string; port: number } | null {
-    const { nodes, machines } = this.#options.config();
-    const addresses = nodes.find(({ id }) => id === node)?.addresses ?? [];
-    const address = addresses[this.#rings.get(node) ?? 0] ?? addresses[0];
-    return address === undefined || machines === undefined ? null : { address, port: machines.migrationPort };
+  migrationAddress(node: NodeId): string | null {
+    const addresses = this.#options.config().nodes.find(({ id }) => id === node)?.addresses ?? [];
+    return addresses[this.#rings.get(node) ?? 0] ?? addresses[0] ?? null;
   }
 
   /**

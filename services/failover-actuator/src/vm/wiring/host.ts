@@ -4,7 +4,6 @@ import { HostStorage, type Hypervisor, type StorageProbe, type VmGate } from "@q
 import type { DiskHolds, DiskPresence } from "@quorate/host/resources";
 import { monotonicUs } from "@quorate/runtime";
 import type { VmDrivers } from "../../drivers.ts";
-import { heardHostsHave } from "../compat/heard-hosts.ts";
 import { ConfiguredWatchdog } from "../fencing/configured-watchdog.ts";
 import { PowerDevices } from "../fencing/power-devices.ts";
 import { GateRuleset } from "../gates/ruleset.ts";
@@ -17,7 +16,7 @@ import { Blockers } from "../migration/blockers.ts";
 import { Migrations } from "../migration/migrations.ts";
 import { Processors } from "../migration/processors.ts";
 import { MigrationTunnels } from "../migration/tunnel.ts";
-import { storageKindsInUse, VmStorage } from "../storage/vm-storage.ts";
+import { VmStorage } from "../storage/vm-storage.ts";
 import type { Networks } from "../watchers/networks.ts";
 import type { Basics, VmSubsystemOptions } from "./basics.ts";
 
@@ -45,7 +44,7 @@ export interface HostParts {
 interface Later {
   readonly vmLoop: Pick<VmsLoop, "host" | "cluster" | "inventory" | "toHost">;
   readonly records: Pick<ClusterRecords, "definition">;
-  readonly networks: Pick<Networks, "migrationTarget">;
+  readonly networks: Pick<Networks, "migrationAddress">;
 }
 
 export function createHostParts(
@@ -58,14 +57,10 @@ export function createHostParts(
   const hypervisor = drivers.hypervisor(settings.machines);
   const ruleset = new GateRuleset(gate, (vm) => isActive(later().vmLoop.host, vm));
   const replicas = new Replicas(bus, config, logFailure);
-  const definitions = new Definitions(
-    store,
-    async (digest, holder) => {
-      const recorded = holder === null ? await later().records.definition(digest) : null;
-      return recorded ?? (await replicas.definition(digest, holder));
-    },
-    () => heardHostsHave("confinement", otherNodes(), later().vmLoop.cluster),
-  );
+  const definitions = new Definitions(store, async (digest, holder) => {
+    const recorded = holder === null ? await later().records.definition(digest) : null;
+    return recorded ?? (await replicas.definition(digest, holder));
+  });
 
   const storageProbe = drivers.storageProbe();
   const storageDrivers = drivers.storage({ node, clusterName: config().clusterName, probe: storageProbe });
@@ -77,7 +72,6 @@ export function createHostParts(
     otherNodes,
     logFailure,
     loop: () => later().vmLoop,
-    kindsInUse: () => storageKindsInUse(later().vmLoop.inventory, definitions),
   });
 
   const watchdog = new ConfiguredWatchdog(
@@ -98,7 +92,6 @@ export function createHostParts(
   });
   const reportOf = (other: NodeId) => later().vmLoop.cluster.reports[other];
   const processors = new Processors({
-    bus,
     hypervisor,
     definitions,
     reports: () => later().vmLoop.cluster.reports,
@@ -112,7 +105,7 @@ export function createHostParts(
     logReason,
     runDir: context.runDir,
     storage,
-    targetOf: (target) => later().networks.migrationTarget(target),
+    addressOf: (target) => later().networks.migrationAddress(target),
     reportOf,
     recordOf: (vm) => later().vmLoop.host.vms[vm]?.record ?? null,
     bandwidthMibPerS: () => config().machines?.migrationBandwidthMibPerS,

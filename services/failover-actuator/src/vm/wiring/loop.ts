@@ -1,10 +1,6 @@
 import type { VmReport } from "@quorate/contracts";
 import { type Inventory, identityOf, VmsLoop, type VmsSettings } from "@quorate/core-vm";
 import { BoottimeJumpDetector } from "@quorate/runtime";
-import { reportForAllHosts } from "../compat/blank-names.ts";
-import { heardHostsHave } from "../compat/heard-hosts.ts";
-import { reportedDowngrade } from "../compat/lease-grace.ts";
-import { UpgradeWatch } from "../compat/upgrade-watch.ts";
 import { executeVmStep, type VmDeps } from "../executor.ts";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
@@ -21,6 +17,7 @@ import { OwnPauses } from "../pause-markers.ts";
 import { filesOfOthers } from "../storage/others-files.ts";
 import type { ReplicatedDisks } from "../replication/replicated-disks.ts";
 import { SettingsWatch } from "../settings.ts";
+import { UpgradeWatch } from "../upgrade/upgrade-watch.ts";
 import type { PortalWatch } from "../watchers/portal-watch.ts";
 import type { MemoryWatch } from "../watchers/memory-watch.ts";
 import type { SpaceWatch } from "../watchers/space-watch.ts";
@@ -73,7 +70,7 @@ export function createLoopParts(
       if (step.kind === "start-instance") later().offers.starts.onStart(outcome.kind !== "failed");
       return outcome;
     },
-    completeReport: reportCompleter(context.runDir, areRecordsLost, host, later),
+    completeReport: reportCompleter(areRecordsLost, host, later),
     publish: (message) => publishVmMessage(bus, message),
     masterFailed: (error) =>
       logger.error(
@@ -124,7 +121,7 @@ function createStepDeps(
     diskSwitchOf: (vm) => later().replicated.switchOf(vm),
     likelyHolders: otherNodes,
     recordOf: (vm) => later().vmLoop.inventory.recordOf(vm),
-    // It does not ask the hosts of those VMs, because a start must not wait for a dead one.
+    // The hosts of the other VMs are not asked for their definitions, because a start must not wait for a dead one.
     filesOfOthers: (vm) =>
       filesOfOthers(
         vm,
@@ -140,7 +137,6 @@ function createStepDeps(
       Object.values(later().vmLoop.host.vms).some(
         ({ instance, record }) => instance !== null || record?.released === null,
       ),
-    allCopyBootFiles: () => heardHostsHave("boot-file-copies", otherNodes(), later().vmLoop.cluster),
     logFailure,
     unexpected: (step, error) =>
       logger.error({ step: step.kind, stack: stackOf(error) }, "an operation failed unexpectedly"),
@@ -149,18 +145,14 @@ function createStepDeps(
 
 /** Returns a function that adds to the core's report what the other components know. */
 function reportCompleter(
-  runDir: string,
   areRecordsLost: boolean,
-  { processors, blockers, storage, ruleset }: HostParts,
+  { processors, blockers, storage }: HostParts,
   later: () => Later,
-): (whole: VmReport) => VmReport {
+): (report: VmReport) => VmReport {
   const upgrade = new UpgradeWatch();
-  return (whole) => {
+  return (report) => {
     const { vmLoop, portals, space, memory, domains, replicated, offers, firmware } = later();
     const { leftovers } = domains.loop;
-    const report = reportForAllHosts(whole, vmLoop.cluster, vmLoop.inventory);
-    const downgrade = reportedDowngrade(runDir);
-    ruleset.expectDowngrade(downgrade.endsGrace === true);
     // `sequence` must stay the last key, so that receivers can recognise a repeated report and parse it only once.
     return {
       ...processors.reported(report),
@@ -173,7 +165,6 @@ function reportCompleter(
       ...storage.reported(report),
       ...replicated.reported(),
       ...upgrade.reported(vmLoop.cluster),
-      ...downgrade,
       offer: offers.own.offer.digest,
       firmware: firmware.revision,
       ...report,

@@ -1,5 +1,5 @@
 import type { VmsLoop, VmsSettings } from "@quorate/core-vm";
-import { isClearReplicationAsked } from "../compat/clear-replication.ts";
+import { isClearReplicationAsked } from "../upgrade/clear-replication.ts";
 import { ReplicatedDisks } from "../replication/replicated-disks.ts";
 import { ReplicationUpkeep } from "../replication/upkeep.ts";
 import { StoredResults } from "../verification/stored-results.ts";

@@ -20,9 +20,9 @@ import { serveReplication } from "../replication/serve-replication.ts";
 import { serveScreens } from "../screen/serve-screens.ts";
 import { storageCatalog } from "../storage/describe-storages.ts";
 import { serveFenceTest } from "../storage/serve-fence-test.ts";
+import { featuresInUse } from "../upgrade/features-in-use.ts";
 import { serveVerification } from "../verification/serve-verification.ts";
 import type { VmComponents } from "./components.ts";
-import { featuresInUse } from "./features-in-use.ts";
 
 /** Serves the VM requests of operators and of other nodes. */
 export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] {
@@ -31,7 +31,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
   const described = {
     ...components,
     replicatedVms: () => replicatedVms(components),
-    featuresInUse: () => featuresInUse(components),
+    featuresInUse: () => featuresInUse(components.inventory, components.config().machines),
   };
   return [
     bus.serve(service, "machines", ({ filter }) => describe(described, filter)),

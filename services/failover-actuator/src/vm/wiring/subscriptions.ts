@@ -22,7 +22,6 @@ export function subscribeComponents(
     upkeep,
     images,
     networks,
-    portals,
     offers,
     firmware,
     recordReconciler,
@@ -56,7 +55,6 @@ export function subscribeComponents(
     bus.subscribeRepeated(vmSubject(clusterName, "*", "report"), VmReportSchema, (report) => {
       vmLoop.toMaster({ kind: "report", report });
       desiredReconciler.onReport(report);
-      portals.onReport(report);
       offers.onReport(report);
       images.onReport(report);
       if (report.node === node) domains.loop.review();

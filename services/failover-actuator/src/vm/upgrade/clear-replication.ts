@@ -1,4 +1,4 @@
-/** A version without encrypted replication would leave the kernel's policies in place, and never renew a key (ADR 110). */
+/** 1.1.0 cannot encrypt replication. It would leave the kernel's policies in place, and never renew a key (ADR 110). */
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { CLEAR_REPLICATION_MARKER } from "@quorate/contracts";

@@ -1,0 +1,43 @@
+/** What 1.1.0 cannot handle. `quorate upgrade` refuses to go back to it while any of this is in use. */
+import {
+  doubtsRemedy,
+  type FeatureInUse,
+  quotedForShell,
+  SAFE_DEFAULTS,
+  type VmsConfig,
+} from "@quorate/contracts";
+import type { Inventory } from "@quorate/core-vm";
+
+type Rules = Pick<VmsConfig, "rules"> | undefined;
+
+export function featuresInUse(inventory: Pick<Inventory, "all">, machines: Rules): FeatureInUse[] {
+  return [...shutdownGraceInUse(machines), ...doubtsInUse(inventory)];
+}
+
+/** 1.1.0 ignores a VM's own `shutdown_grace`, and would force its guest off earlier. */
+export function shutdownGraceInUse(machines: Rules): FeatureInUse[] {
+  const vms = (machines?.rules ?? []).flatMap(({ vm, shutdownGraceMs }) =>
+    shutdownGraceMs === undefined ? [] : vm,
+  );
+  if (vms.length === 0) return [];
+  const commands = vms.map((vm) => `quorate vm policy ${quotedForShell(vm)} --shutdown-grace default`);
+  return [
+    {
+      feature: SAFE_DEFAULTS,
+      message: `These VMs have their own shutdown_grace: ${vms.join(", ")}.`,
+      remedy: `Set the cluster's shutdown_grace long enough for all, and remove theirs: ${commands.join(" && ")}`,
+    },
+  ];
+}
+
+/** 1.1.0 drops the doubts from the record, and would start the VM from the stored image (ADR 109). */
+function doubtsInUse(inventory: Pick<Inventory, "all">): FeatureInUse[] {
+  return inventory
+    .all()
+    .filter(({ record }) => record.diskDoubts !== undefined && record.wanted !== "undefined")
+    .map(({ record }) => ({
+      feature: SAFE_DEFAULTS,
+      message: `It is in doubt which image has the newest data of ${record.vm}.`,
+      remedy: `${record.released === null ? "If it runs, let its block job end. Otherwise choose. " : ""}${doubtsRemedy(record)}`,
+    }));
+}
