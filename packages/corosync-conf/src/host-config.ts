@@ -1,19 +1,19 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { ClusterConfig } from "@quorate/contracts";
+import { revisionBytes } from "@quorate/contracts/revision-text";
 import { hostsResolver } from "./hosts-file.ts";
 import { type ReadConfig, type ReadResult, readClusterConfig, refusalError } from "./validate/validate.ts";
-import { encodeText } from "./syntax/text-encoding.ts";
 
 /**
  * All services hash and parse a config revision through this module, because two that disagreed about a digest or about
- * the address of a name would never commit anything. The text must always come from `decodeText`.
+ * the address of a name would never commit anything. The text must always come from `revisionText`.
  */
 export const HOSTS_FILE = "/etc/hosts";
 
 /** Returns the hex SHA-256 of the file's bytes, which identifies a config revision across the cluster. */
 export function revisionDigest(text: string): string {
-  return createHash("sha256").update(encodeText(text)).digest("hex");
+  return createHash("sha256").update(revisionBytes(text)).digest("hex");
 }
 
 /**

@@ -53,7 +53,6 @@ export type { ShownValue } from "./render-show.ts";
 export { renderShow, shownValues } from "./render-show.ts";
 export { changesBetween, prioPath, type SettingChange, type Settings, settingsOf } from "./settings.ts";
 export { parseDocument, printDocument } from "./syntax/parser.ts";
-export { decodeText, encodeText } from "./syntax/text-encoding.ts";
 export type { Timing } from "./timing.ts";
 export { outlivesRestart, timingOf } from "./timing.ts";
 export { bareWord } from "./values/pasted-text.ts";

@@ -1,11 +1,11 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { revisionBytes } from "@quorate/contracts/revision-text";
 import { temporaryDirectory } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import {
   type ConfDocument,
-  encodeText,
   parseDocument,
   printDocument,
   setConfigVersion,
@@ -64,7 +64,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 /** Returns "accepted", or corosync's error message. */
 function verdict(text: string, addresses: readonly string[]): string {
   const file = join(directory, "corosync.conf");
-  writeFileSync(file, encodeText(text));
+  writeFileSync(file, revisionBytes(text));
   const command = ["-n", "-m", "sh", "-c", CHECK_SCRIPT, "judge", file, ...addresses];
   const { status, stdout, stderr } = spawnSync("unshare", command, { encoding: "utf8", timeout: 20_000 });
   return status === 0 ? "accepted" : `${status}: ${stdout}${stderr}`;

@@ -1,6 +1,6 @@
+import { revisionBytes } from "@quorate/contracts/revision-text";
 import { describe, expect, test } from "vitest";
 import {
-  encodeText,
   hostsResolver,
   parseDocument,
   printDocument,
@@ -30,7 +30,7 @@ describe.each(corpus())("$name", ({ name, bytes, text }) => {
   test("is printed back byte for byte", () => {
     const parsed = parseDocument(text, name);
     const printed = parsed.ok ? printDocument(parsed.document) : text;
-    expect(Buffer.compare(encodeText(printed), bytes)).toBe(0);
+    expect(Buffer.compare(revisionBytes(printed), bytes)).toBe(0);
   });
 });
 

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { decodeText } from "../src/index.ts";
+import { revisionText } from "@quorate/contracts/revision-text";
 
 const directory = join(import.meta.dirname, "corpus");
 
@@ -17,7 +17,7 @@ export function corpus(): CorpusFile[] {
     .sort()
     .map((name) => {
       const bytes = new Uint8Array(readFileSync(join(directory, name)));
-      return { name, bytes, text: decodeText(bytes) };
+      return { name, bytes, text: revisionText(bytes) };
     });
 }
 

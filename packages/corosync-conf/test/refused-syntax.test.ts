@@ -1,16 +1,17 @@
+import { revisionText } from "@quorate/contracts/revision-text";
 import { describe, expect, test } from "vitest";
-import { decodeText, readClusterConfig, refusalError } from "../src/index.ts";
+import { readClusterConfig, refusalError } from "../src/index.ts";
 import { type Case, testCases, THREE, totem } from "./refused.ts";
 
 const SYNTAX: readonly Case[] = [
   {
     name: "UTF-16 with a byte order mark",
-    text: decodeText(Buffer.from("\uFEFFtotem {\n}\n", "utf16le")),
+    text: revisionText(Buffer.from("\uFEFFtotem {\n}\n", "utf16le")),
     expected: ["f:1:1: the file is written in UTF-16; save it as UTF-8"],
   },
   {
     name: "UTF-16 without a byte order mark",
-    text: decodeText(Buffer.from("totem {\n}\n", "utf16le").swap16()),
+    text: revisionText(Buffer.from("totem {\n}\n", "utf16le").swap16()),
     expected: ["f:1:1: the file is written in UTF-16"],
   },
   { name: "a word alone", text: "totem {\n\tversion\n}\n", expected: ['f:2:2: "version" is neither'] },

@@ -2,8 +2,6 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { ConfSection, Diagnostic } from "../src/index.ts";
 import {
-  decodeText,
-  encodeText,
   formatDiagnostic,
   parseDocument,
   printDocument,
@@ -114,23 +112,6 @@ test("no damage to a real file makes it throw", async () => {
     }),
     { numRuns: 1000 },
   );
-});
-
-test("any bytes survive as text", async () => {
-  await fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
-      expect(Buffer.compare(encodeText(decodeText(bytes)), bytes)).toBe(0);
-    }),
-    { numRuns: 1000 },
-  );
-  expect(decodeText(new Uint8Array([0xff, ...new TextEncoder().encode("\u044f\u0800\u20ac\u{1f5a7}")]))).toBe(
-    "\udcff\u044f\u0800\u20ac\u{1f5a7}",
-  );
-  const escaped = new TextEncoder().encode("\u{1f5a7}\ufeff\u044f");
-  for (let cut = 0; cut <= escaped.length; cut += 1) {
-    const bytes = new Uint8Array([...escaped.subarray(0, cut), 0xff, ...escaped.subarray(cut)]);
-    expect(Buffer.compare(encodeText(decodeText(bytes)), bytes)).toBe(0);
-  }
 });
 
 test("a large file is parsed quickly", () => {

@@ -5,7 +5,7 @@
 import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
 import { isAbsolute } from "node:path";
 import { QuorateError, quotedForShell } from "@quorate/contracts";
-import { bareWord, type ConfSection, decodeText, parseDocument } from "@quorate/corosync-conf";
+import { bareWord, type ConfSection, parseDocument } from "@quorate/corosync-conf";
 
 const BYTES_LIMIT = 65_536;
 const RECEIVERS_LIMIT = 16;
@@ -43,7 +43,7 @@ type Kind = keyof typeof KEYS;
 /** Throws QuorateError NOTIFY_INVALID. */
 export function readNotifyFile(path: string): { receivers: Receiver[]; content: Buffer } {
   const content = readPrivate(path);
-  return { receivers: parseNotifyFile(decodeText(content), path), content };
+  return { receivers: parseNotifyFile(content.toString(), path), content };
 }
 
 function readPrivate(path: string): Buffer {

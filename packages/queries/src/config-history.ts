@@ -6,7 +6,6 @@ import {
   QuorateError,
   type ReceivedReason,
 } from "@quorate/contracts";
-import { encodeText } from "@quorate/corosync-conf";
 import { type Bus, type RevisionEntry, readRevisionHistory } from "@quorate/runtime";
 import { parseConfiguration } from "./configuration-file.ts";
 import type { VersionLine } from "./config-history-schema.ts";
@@ -111,7 +110,7 @@ export function mergedHistory(
 
 function* storedRevisions(stateDir: string): Generator<RevisionEntry> {
   try {
-    yield* readRevisionHistory(stateDir, encodeText, () => undefined);
+    yield* readRevisionHistory(stateDir, () => undefined);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   }
@@ -125,7 +124,7 @@ export function readVersions(stateDir: string, limit: number): Versions {
   const leftOut: string[] = [];
   const refuse = (_: string, error: QuorateError) => leftOut.push(error.message);
   try {
-    for (const { ref, storedAt, from, reason } of readRevisionHistory(stateDir, encodeText, refuse)) {
+    for (const { ref, storedAt, from, reason } of readRevisionHistory(stateDir, refuse)) {
       entries.push({ ref, storedAt, from, reason });
     }
   } catch (error) {

@@ -8,11 +8,11 @@ import {
   QuorateError,
 } from "@quorate/contracts";
 import { canonicalAddress } from "@quorate/contracts/addresses";
+import { revisionText } from "@quorate/contracts/revision-text";
 import {
   bareWord,
   type ConfDocument,
   dangerousEntries,
-  decodeText,
   formatDiagnostic,
   nearestWord,
   readHostConfig,
@@ -50,7 +50,7 @@ function readAtMost(path: string, maximum: number): Buffer {
 /** Reads the file without validating it. Throws QuorateError CONFIG_UNREADABLE. */
 export function readConfigurationFile(path: string): string {
   try {
-    return decodeText(readAtMost(path, CONFIGURATION_BYTES_MAXIMUM));
+    return revisionText(readAtMost(path, CONFIGURATION_BYTES_MAXIMUM));
   } catch (error) {
     throw new QuorateError(
       "CONFIG_UNREADABLE",

@@ -3,7 +3,6 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { findNode, loadConfiguration, parseConfiguration, refuseDangerous } from "@quorate/queries";
 import { type ClusterConfig, type NodeId, QuorateError, SERVICES } from "@quorate/contracts";
-import { decodeText, encodeText } from "@quorate/corosync-conf";
 import {
   findUsers,
   healthPortOf,
@@ -92,7 +91,7 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
       "evaluator.json is missing: the node has no vote until a master that was elected without it readmits it.",
     );
   }
-  const { config } = parseConfiguration(decodeText(revision.bytes), runningConf);
+  const { config } = parseConfiguration(revision.text, runningConf);
   await attempt(() => refuseDangerous(config, runningConf));
   const self = findNode(config, String(options.nodeId));
   await attempt(() => checkClusterKeys(options.keysDir));
@@ -156,7 +155,7 @@ function holdRunDirectory(runDir: string): void {
 
 function readRunning(options: NodeRunOptions): RunningRevision {
   try {
-    return readRunningRevision({ stateDir: options.stateDir, configFile: options.config, encodeText });
+    return readRunningRevision({ stateDir: options.stateDir, configFile: options.config });
   } catch (error) {
     throw error instanceof QuorateError && error.code === "STATE_MISSING" ? stateMissing(options) : error;
   }

@@ -9,8 +9,8 @@ import {
 } from "node:fs";
 import { open, rename, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { revisionBytes, revisionText } from "@quorate/contracts/revision-text";
 import type { OperatorFileContent } from "@quorate/core-config";
-import { decodeText, encodeText } from "@quorate/corosync-conf";
 
 /** A larger file cannot be a configuration, and is not read. */
 const FILE_LIMIT_BYTES = 1024 * 1024;
@@ -98,7 +98,7 @@ export class OperatorFile {
     try {
       const file = await open(temporary, "wx", 0o600);
       try {
-        await file.writeFile(encodeText(text));
+        await file.writeFile(revisionBytes(text));
         if (original !== null) await file.chown(original.uid, original.gid);
         await file.chmod(original === null ? 0o640 : original.mode & 0o7777);
         await file.sync();
@@ -135,7 +135,7 @@ function readContent(path: string): OperatorFileContent {
     if (stats.size > FILE_LIMIT_BYTES) {
       return { kind: "unreadable", message: `it has ${stats.size} bytes, more than any configuration` };
     }
-    return { kind: "text", text: decodeText(readFileSync(path)) };
+    return { kind: "text", text: revisionText(readFileSync(path)) };
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return { kind: "missing" };
     return { kind: "unreadable", message: (error as Error).message };

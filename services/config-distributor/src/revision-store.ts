@@ -10,8 +10,9 @@ import {
   type Reason,
   ReasonSchema,
 } from "@quorate/contracts";
+import { revisionBytes } from "@quorate/contracts/revision-text";
 import { type RevisionTools, type StoredRevision, sameContent, sameRef } from "@quorate/core-config";
-import { decodeText, revisionDigest, encodeText } from "@quorate/corosync-conf";
+import { revisionDigest } from "@quorate/corosync-conf";
 import {
   type RevisionPaths,
   revisionEntryName,
@@ -65,7 +66,7 @@ interface StorePaths {
  * newest entry, and are repaired when the store is opened.
  */
 export class RevisionStore {
-  readonly #where: Omit<RevisionPaths, "encodeText">;
+  readonly #where: RevisionPaths;
   readonly #paths: StorePaths;
   readonly #logger: Logger;
   #isWriting = false;
@@ -73,12 +74,7 @@ export class RevisionStore {
   #entries: KeptEntry[];
   readonly #digests = new Set<string>();
 
-  private constructor(
-    where: Omit<RevisionPaths, "encodeText">,
-    paths: StorePaths,
-    entries: KeptEntry[],
-    logger: Logger,
-  ) {
+  private constructor(where: RevisionPaths, paths: StorePaths, entries: KeptEntry[], logger: Logger) {
     this.#where = where;
     this.#paths = paths;
     this.#entries = entries;
@@ -92,7 +88,7 @@ export class RevisionStore {
    * CONFIG_INVALID (the only revision has no recorded ref and is invalid).
    */
   static async open(
-    where: Omit<RevisionPaths, "encodeText">,
+    where: RevisionPaths,
     tools: Pick<RevisionTools, "read">,
     logger: Logger,
   ): Promise<{ store: RevisionStore; revision: StoredRevision }> {
@@ -103,7 +99,7 @@ export class RevisionStore {
       history: join(directory, "history"),
     };
     for (const one of [directory, paths.history]) sweepTemporaries(one);
-    const running = readRunningRevision({ ...where, encodeText });
+    const running = readRunningRevision(where);
     if (running.refused !== null) setRefusedAside(paths, running, logger);
     mkdirSync(paths.history, { recursive: true, mode: 0o700 });
     const { entries, newest } = readHistory(where.stateDir, logger);
@@ -153,9 +149,9 @@ export class RevisionStore {
 
   #isIntact(revision: StoredRevision): boolean {
     try {
-      const { source, ref, bytes } = readRunningRevision({ ...this.#where, encodeText });
+      const { source, ref, text } = readRunningRevision(this.#where);
       if (source !== "running.json" || ref === null) return false;
-      return sameRef(ref, revision.ref) && decodeText(bytes) === revision.text;
+      return sameRef(ref, revision.ref) && text === revision.text;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       return false;
@@ -185,7 +181,7 @@ export class RevisionStore {
     const storedAt = new Date().toISOString();
     const path = join(this.#paths.history, revisionEntryName(ref));
     await writeStateFile(path, { ref, storedAt, from, reason, stickinessDue, text });
-    await writeFileDurably(this.#paths.runningConf, encodeText(text), { mode: 0o600 });
+    await writeFileDurably(this.#paths.runningConf, revisionBytes(text), { mode: 0o600 });
     await writeStateFile(this.#paths.runningJson, { ...ref, from, storedAt, reason, stickinessDue });
     this.#entries = this.#entries.filter((entry) => compareConfigRefs(entry.ref, ref) !== 0);
     this.#entries.push({ ref, storedAt, from, reason, hostKeys: hostKeysIn(text) });
@@ -234,7 +230,7 @@ export class RevisionStore {
   }
 }
 
-/** A key in a comment was never valid. The copy lets go of the text, which V8 keeps alive for as long as a substring of it. */
+/** Ignores keys in comments. The keys are cloned, because V8 would keep the whole text in memory for as long as a substring exists. */
 function hostKeysIn(text: string): string[] {
   const values = text.replace(/^\s*#.*/gm, "").match(/host_key\s*:[^#\n]*/g) ?? [];
   return structuredClone(values.flatMap((value) => value.match(/[\w-]{44}/g) ?? []));
@@ -269,7 +265,7 @@ function asRevision(
   paths: StorePaths,
   tools: Pick<RevisionTools, "read">,
 ): StoredRevision {
-  const text = decodeText(running.bytes);
+  const { text } = running;
   const known = { text, from: null, stickinessDue: false };
   switch (running.source) {
     case "running.json": {
@@ -326,7 +322,7 @@ function readHistory(
       `An old version of the configuration cannot be used and is ignored: ${message}`,
     );
   };
-  for (const entry of readRevisionHistory(stateDir, encodeText, leaveOut)) {
+  for (const entry of readRevisionHistory(stateDir, leaveOut)) {
     const { ref, storedAt, from, reason, stickinessDue, text } = entry;
     entries.push({ ref, storedAt, from, reason, hostKeys: hostKeysIn(text) });
     if (newest === null || compareConfigRefs(ref, newest.ref) > 0) {

@@ -6,7 +6,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { receivedCode } from "@quorate/contracts";
 import type { StoredRevision } from "@quorate/core-config";
-import { revisionDigest, encodeText } from "@quorate/corosync-conf";
+import { revisionDigest } from "@quorate/corosync-conf";
 import { createLogger, readRunningRevision, writeStateFileSync } from "@quorate/runtime";
 import { memoryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
@@ -62,7 +62,7 @@ function open() {
 }
 
 function read() {
-  return readRunningRevision({ stateDir, configFile, encodeText });
+  return readRunningRevision({ stateDir, configFile });
 }
 
 /** Creates the files that the distributor and the evaluator leave after a configuration change. */
@@ -97,7 +97,7 @@ describe("one damaged file", { timeout: 180_000 }, () => {
       for (const bad of damages(good)) {
         writeFileSync(at(name), bad);
         const revision = read();
-        expect(Buffer.from(revision.bytes).toString("utf8")).toBe(newText);
+        expect(revision.text).toBe(newText);
         expect(revision.ref).toMatchObject(newest.ref);
       }
     },

@@ -7,7 +7,7 @@ import {
   type ReportMessage,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { decodeText, encodeText, hostConfig } from "@quorate/corosync-conf";
+import { hostConfig } from "@quorate/corosync-conf";
 import { type FailoverEvent, warmUpTakeOvers } from "@quorate/core-failover";
 import {
   BoottimeJumpDetector,
@@ -56,7 +56,7 @@ export async function startFailoverActuator(
   drivers: Drivers,
 ): Promise<Actuator> {
   const { nodeId, logger, decisions } = context;
-  const text = decodeText(readRunningConf(context, encodeText));
+  const text = readRunningConf(context);
   const config = hostConfig(text, context.runningConfFile);
   let running = config;
   const metrics = new Metrics("failover-actuator", nodeId);

@@ -1,6 +1,6 @@
 import { getPriority, setPriority } from "node:os";
 import type { ClusterConfig } from "@quorate/contracts";
-import { decodeText, encodeText, hostConfig } from "@quorate/corosync-conf";
+import { hostConfig } from "@quorate/corosync-conf";
 import { warmUpRestart } from "@quorate/core-vm";
 import { warmUpTakeOvers } from "@quorate/core-failover";
 import { readDefinition } from "@quorate/host";
@@ -19,7 +19,7 @@ const GRANT_WAIT_MS = 1000;
  * than a token after the predecessor exits, and parsing the first definition cold takes a tenth of that.
  */
 export async function warmUpStart(context: ServiceContext): Promise<Drivers> {
-  const config = hostConfig(decodeText(readRunningConf(context, encodeText)), context.runningConfFile);
+  const config = hostConfig(readRunningConf(context), context.runningConfFile);
   const store = new RecordStore(context.stateDir);
   for (const { definition } of store.peekRecords(context.logger).slice(0, DEFINITIONS)) {
     const xml = await store.readDefinition(definition);

@@ -1,7 +1,8 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterConfig } from "@quorate/contracts";
-import { decodeText, revisionDigest } from "@quorate/corosync-conf";
+import { revisionText } from "@quorate/contracts/revision-text";
+import { revisionDigest } from "@quorate/corosync-conf";
 import { createLogger } from "@quorate/runtime";
 import { temporaryDirectory } from "@quorate/testing";
 import { expect, it } from "vitest";
@@ -15,7 +16,7 @@ function message(version: number, text: string, digest = revisionDigest(text)) {
 }
 
 function corpusFile(name: string): string {
-  return decodeText(readFileSync(join(CORPUS, name)));
+  return revisionText(readFileSync(join(CORPUS, name)));
 }
 
 it("applies each revision once, with host names or a legacy code page, and continues after a failure", async () => {

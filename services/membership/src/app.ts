@@ -6,14 +6,7 @@ import {
   QuorateError,
   heartbeatSendersOf,
 } from "@quorate/contracts";
-import {
-  decodeText,
-  encodeText,
-  hostConfig,
-  readHostConfig,
-  refusalError,
-  witnessText,
-} from "@quorate/corosync-conf";
+import { hostConfig, readHostConfig, refusalError, witnessText } from "@quorate/corosync-conf";
 import type { MembershipNotice } from "@quorate/core-membership";
 import {
   Bus,
@@ -52,7 +45,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
   const user = context.users?.membership;
   // The health port's code is loaded later, when this process could no longer read it there.
   if (user !== undefined && !isPublicDirectory(import.meta.dirname)) await loadFastify();
-  const firstText = decodeText(readRunningConf(context, encodeText));
+  const firstText = readRunningConf(context);
   const config = hostConfig(firstText, context.runningConfFile);
   if (!config.nodes.some((node) => node.id === nodeId)) {
     throw new QuorateError(

@@ -12,7 +12,7 @@ import {
   readVoterState,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { decodeText, encodeText, hostConfig, readSentRevision } from "@quorate/corosync-conf";
+import { hostConfig, readSentRevision } from "@quorate/corosync-conf";
 import {
   DISK_SETTLE_US,
   QuorumLoop,
@@ -57,7 +57,7 @@ import { diskReason, memoryProblem, statusReply, diskProblem } from "./host-prob
 export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lifecycle): Promise<void> {
   const { nodeId, logger, stateDir, bootId, decisions } = context;
   lockDirectory(stateDir);
-  const text = decodeText(readRunningConf(context, encodeText));
+  const text = readRunningConf(context);
   const running = { config: hostConfig(text, context.runningConfFile), text };
   const { durable: onDisk, lost } = loadDurableState(stateDir, running, nodeId);
   const durable = withStoredBootState(onDisk, context.runDir, bootId);

@@ -2,7 +2,8 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { decodeText, hostConfig } from "@quorate/corosync-conf";
+import { revisionText } from "@quorate/contracts/revision-text";
+import { hostConfig } from "@quorate/corosync-conf";
 import { expect, it } from "vitest";
 import { loadDurableState } from "../src/durable-state.ts";
 
@@ -15,7 +16,7 @@ it("without stored state, identifies the running revision by the bytes of its fi
   const directory = mkdtempSync(join(tmpdir(), "quorate-evaluator-"));
   try {
     const bytes = readFileSync(OLD_CODE_PAGE);
-    const text = decodeText(bytes);
+    const text = revisionText(bytes);
     const config = hostConfig(text, "old-code-page.conf");
     const { durable, lost } = loadDurableState(directory, { config, text }, config.nodes[0]?.id ?? 0);
     expect(lost?.code).toBe("STATE_MISSING");

@@ -7,8 +7,8 @@ const BYTE_ORDER_MARK = "\uFEFF";
 const TEXT_LENGTH_MAX = 1024 * 1024;
 const DEPTH_MAX = 16;
 const FINDINGS_MAX = 50;
-/** Detects UTF-16 in the output of `decodeText`, by its byte order mark or by a NUL in every second position. */
-const UTF16_START = /^(?:\udcff\udcfe|\udcfe\udcff|\0?[^\0]\0[^\0])/;
+/** UTF-16 is refused by name. It starts with a byte order mark, which is not UTF-8, or has a NUL in every second position. */
+const UTF16_START = /^(?:[\udcfe\udcff\ufffd]{2}|\0?[^\0]\0[^\0])/;
 /** Matches the comment markers of other languages. Some of them can also begin a valid name, as in `//totem {`. */
 const FOREIGN_COMMENT = /^(?:\/\/|\/\*|\*|;|--|<!--)|\*\/$/;
 /** corosync reads each line into 512 bytes, of which the newline and a NUL take two. */

@@ -15,7 +15,7 @@ import {
   type ReportMessage,
   SERVICES,
 } from "@quorate/contracts";
-import { decodeText, revisionDigest, encodeText } from "@quorate/corosync-conf";
+import { revisionDigest } from "@quorate/corosync-conf";
 import {
   type Bus,
   type CrashRecording,
@@ -302,7 +302,7 @@ function listRefused({ stateDir, runDir }: { stateDir: string; runDir: string })
 /** Reads the running config revision from disk. Returns null if it is missing or cannot be verified. */
 function configTextOnDisk(stateDir: string): string | null {
   try {
-    return decodeText(readRunningRevision({ stateDir, configFile: "", encodeText }).bytes);
+    return readRunningRevision({ stateDir, configFile: "" }).text;
   } catch {
     return null;
   }

@@ -46,19 +46,15 @@ export function notifyFilePath(configFile: string): string {
 }
 
 /**
- * Returns the bytes of the running config revision. `decodeText` of corosync-conf converts them to a text with the same
- * digest. A copy that had to be rejected is logged. Throws QuorateError STATE_MISSING (an empty directory is not
- * treated as a new node) or STATE_CORRUPT.
+ * Returns the text of the running config revision, and logs a copy that had to be rejected. Throws QuorateError
+ * STATE_MISSING (an empty directory is not treated as a new node) or STATE_CORRUPT.
  */
-export function readRunningConf(
-  context: Pick<ServiceContext, "stateDir" | "configFile" | "logger">,
-  encodeText: (text: string) => Uint8Array,
-): Uint8Array {
+export function readRunningConf(context: Pick<ServiceContext, "stateDir" | "configFile" | "logger">): string {
   const { stateDir, configFile, logger } = context;
-  const { bytes, source, refused } = readRunningRevision({ stateDir, configFile, encodeText });
+  const { text, source, refused } = readRunningRevision({ stateDir, configFile });
   if (refused !== null)
     logger.warn({ code: refused.code, hint: refused.hint, witness: source }, refused.message);
-  return bytes;
+  return text;
 }
 
 /**

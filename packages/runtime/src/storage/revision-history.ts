@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { type ConfigRef, ConfigHistoryEntrySchema, QuorateError } from "@quorate/contracts";
+import { revisionBytes } from "@quorate/contracts/revision-text";
 import { z } from "zod";
 import { readStateFile } from "./state-file.ts";
 
@@ -9,7 +10,7 @@ import { readStateFile } from "./state-file.ts";
 const RevisionEntrySchema = ConfigHistoryEntrySchema.extend({ stickinessDue: z.boolean(), text: z.string() });
 export type RevisionEntry = z.output<typeof RevisionEntrySchema>;
 
-const ENTRY_NAME = /^\d{12,}-\d{12,}\.json$/;
+export const ENTRY_NAME = /^\d{12,}-\d{12,}\.json$/;
 
 export function revisionEntryName(ref: ConfigRef): string {
   return `${String(ref.term).padStart(12, "0")}-${String(ref.version).padStart(12, "0")}.json`;
@@ -17,12 +18,10 @@ export function revisionEntryName(ref: ConfigRef): string {
 
 /**
  * Yields the config revisions that this node has stored, oldest first. It reads one at a time, because together they
- * may be large. `encodeText` comes from corosync-conf. An unreadable entry is passed to `refuse`, and an error from
- * reading the directory is thrown.
+ * may be large. An unreadable entry is passed to `refuse`, and an error from reading the directory is thrown.
  */
 export function* readRevisionHistory(
   stateDir: string,
-  encodeText: (text: string) => Uint8Array,
   refuse: (path: string, error: QuorateError) => void,
 ): Generator<RevisionEntry> {
   const directory = join(stateDir, "config", "history");
@@ -38,7 +37,7 @@ export function* readRevisionHistory(
       continue;
     }
     if (entry === null || revisionEntryName(entry.ref) !== name) continue;
-    const digest = createHash("sha256").update(encodeText(entry.text)).digest("hex");
+    const digest = createHash("sha256").update(revisionBytes(entry.text)).digest("hex");
     if (digest === entry.ref.digest) yield entry;
   }
 }

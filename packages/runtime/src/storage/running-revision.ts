@@ -2,7 +2,9 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type ConfigRef, ConfigRefSchema, QuorateError } from "@quorate/contracts";
+import { revisionBytes, revisionText } from "@quorate/contracts/revision-text";
 import { z } from "zod";
+import { ENTRY_NAME } from "./revision-history.ts";
 import { readStateFile } from "./state-file.ts";
 
 /** The locations from which the running config revision can be read. */
@@ -10,8 +12,6 @@ export interface RevisionPaths {
   stateDir: string;
   /** The operator's file, which is the last resort. */
   configFile: string;
-  /** Converts a text from the history to its original bytes. This is `encodeText` of corosync-conf. */
-  encodeText(text: string): Uint8Array;
 }
 
 /**
@@ -25,7 +25,7 @@ export interface RevisionPaths {
 type RevisionSource = "running.json" | "history" | "evaluator" | "placed by hand" | "operator's file";
 
 export interface RunningRevision {
-  bytes: Uint8Array;
+  text: string;
   source: RevisionSource;
   /** The revision's identity, or null if only the `config_version` in its text is known. */
   ref: ConfigRef | null;
@@ -33,10 +33,8 @@ export interface RunningRevision {
   refused: QuorateError | null;
 }
 
-const RunningSchema = ConfigRefSchema;
 const EntrySchema = z.object({ ref: ConfigRefSchema, text: z.string() });
 const EvaluatorStoredSchema = z.object({ stored: ConfigRefSchema });
-const ENTRY_NAME = /^\d{12,}-\d{12,}\.json$/;
 
 function sha256(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex");
@@ -88,7 +86,7 @@ export function readRunningRevision(paths: RevisionPaths): RunningRevision {
     refused ??= error;
   };
   const found = (bytes: Uint8Array, source: RevisionSource, ref: ConfigRef | null): RunningRevision => ({
-    bytes,
+    text: revisionText(bytes),
     source,
     ref,
     refused,
@@ -97,7 +95,7 @@ export function readRunningRevision(paths: RevisionPaths): RunningRevision {
   const digest = bytes === null ? null : sha256(bytes);
   let jsonRefused = false;
   const running = attempt(
-    () => readStateFile(join(directory, "running.json"), RunningSchema),
+    () => readStateFile(join(directory, "running.json"), ConfigRefSchema),
     (error) => {
       jsonRefused = true;
       note(error);
@@ -120,8 +118,8 @@ export function readRunningRevision(paths: RevisionPaths): RunningRevision {
   for (const name of names) {
     const entry = attempt(() => readStateFile(join(directory, "history", name), EntrySchema), note);
     if (entry === null) continue;
-    const text = paths.encodeText(entry.text);
-    if (sha256(text) === entry.ref.digest) return found(text, "history", entry.ref);
+    const stored = revisionBytes(entry.text);
+    if (sha256(stored) === entry.ref.digest) return found(stored, "history", entry.ref);
   }
   const evaluatorState = attempt(
     () => readStateFile(join(paths.stateDir, "evaluator.json"), EvaluatorStoredSchema),

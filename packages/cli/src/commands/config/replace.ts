@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type ClusterConfig, QuorateError, type Reason } from "@quorate/contracts";
-import { encodeText } from "@quorate/corosync-conf";
+import { revisionBytes } from "@quorate/contracts/revision-text";
 import {
   loadConfiguration,
   locateNode,
@@ -112,7 +112,7 @@ async function refreshOperatorFile(paths: NodeDirs, file: string, applied: strin
   try {
     if (realpathSync(file) !== realpathSync(readNodeFile(locateNode(paths).runDir).configFile)) return;
     const { document } = await withBus(paths, (bus, { nodeId }) => configurationInForce(bus, nodeId));
-    if (readFileSync(file).equals(encodeText(applied))) writeFileSync(file, encodeText(document.text));
+    if (readFileSync(file).equals(revisionBytes(applied))) writeFileSync(file, revisionBytes(document.text));
   } catch {
     // The change is committed all the same, and `status` says how to replace the file.
   }

@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { revisionBytes } from "@quorate/contracts/revision-text";
 import { findNode, loadConfiguration, refuseDangerous } from "@quorate/queries";
 import {
   type ConfigRef,
@@ -9,7 +10,7 @@ import {
   QuorateError,
 } from "@quorate/contracts";
 import { initialState } from "@quorate/core-quorum";
-import { revisionDigest, encodeText } from "@quorate/corosync-conf";
+import { revisionDigest } from "@quorate/corosync-conf";
 import {
   lockDirectory,
   readStateFile,
@@ -61,7 +62,7 @@ export async function initNode(options: InitOptions): Promise<string[]> {
     const ref: ConfigRef = { term: 0, version: config.configVersion, digest: revisionDigest(text) };
     // The configuration is written first. With state but no configuration, a node could neither start nor be
     // initialised again.
-    writeFileDurablySync(runningConf, encodeText(text), { mode: 0o600 });
+    writeFileDurablySync(runningConf, revisionBytes(text), { mode: 0o600 });
     writeStateFileSync(join(configDir, "running.json"), ref);
     writeStateFileSync(evaluatorFile, initialState(config, ref, options.nodeId, known));
     return [

@@ -9,7 +9,8 @@ import {
   ROUTES_IN_USE,
   FencingNoteSchema,
 } from "@quorate/contracts";
-import { decodeText, limitedTokenNames } from "@quorate/corosync-conf";
+import { revisionText } from "@quorate/contracts/revision-text";
+import { limitedTokenNames } from "@quorate/corosync-conf";
 import { z } from "zod";
 import type { ClusterStatus, HostFacts, Listener, NodeState, Unit, NodeFaults } from "./facts.ts";
 import { InterfacesSchema, readInterfaces } from "./interfaces.ts";
@@ -253,7 +254,7 @@ function keyValues(text: string): Record<string, string> {
 }
 
 function decoded(text: string): string | null {
-  return text === "" ? null : decodeText(Buffer.from(text, "base64"));
+  return text === "" ? null : revisionText(Buffer.from(text, "base64"));
 }
 
 export function readJson<Schema extends z.ZodType>(schema: Schema, text: string): z.infer<Schema> | null {

@@ -1,6 +1,6 @@
 /** The shell scripts that a change of the node list runs on the hosts. */
 import type { NodeId } from "@quorate/contracts";
-import { encodeText } from "@quorate/corosync-conf";
+import { revisionBytes } from "@quorate/contracts/revision-text";
 import { common, nodeChange } from "../../scripts/index.embedded.ts";
 import { lockedScript, shellScript } from "./shell.ts";
 import { fileArguments, type SecretFile } from "./steps.ts";
@@ -21,7 +21,7 @@ export function applyScript(step: Application): string {
     step.kind === "rings"
       ? "rings.conf"
       : `${{ list: "add", unlist: "remove", vote: "vote-of" }[step.kind]}-node-${step.node}.conf`;
-  const revision = Buffer.from(encodeText(document)).toString("base64");
+  const revision = revisionBytes(document).toString("base64");
   return lockedScript([nodeChange.applyRevision], { base, file, revision });
 }
 
@@ -49,7 +49,7 @@ export const START_SCRIPT = lockedScript([nodeChange.start]);
 
 /** Reinitialises a surviving host for a recovered cluster. All its promises to the old cluster become void. */
 export function recoverScript({ node, document }: { node: NodeId; document: string }): string {
-  const files = [{ name: "cluster.conf", content: encodeText(document), mode: 0o640 }];
+  const files = [{ name: "cluster.conf", content: revisionBytes(document), mode: 0o640 }];
   return lockedScript([common.saveFiles, nodeChange.recover], { node }, fileArguments(files));
 }
 

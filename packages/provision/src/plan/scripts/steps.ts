@@ -3,7 +3,7 @@
  * earlier attempt with a broken connection, or another operator, may still be working on the host.
  */
 import type { ClusterConfig, NodeId } from "@quorate/contracts";
-import { encodeText } from "@quorate/corosync-conf";
+import { revisionBytes } from "@quorate/contracts/revision-text";
 import { common, setup } from "../../scripts/index.embedded.ts";
 import { lockedScript } from "./shell.ts";
 
@@ -53,7 +53,7 @@ export function fileArguments(files: readonly SecretFile[]): string[] {
 function preparationScript({ node, document, keys, service }: Preparation, lastPiece: string): string {
   const files = [
     ...keys,
-    { name: "cluster.conf", content: encodeText(document), mode: 0o640 },
+    { name: "cluster.conf", content: revisionBytes(document), mode: 0o640 },
     { name: "node.env", content: Buffer.from(`QUORATE_NODE_ID=${node}\n`), mode: 0o644 },
   ];
   return lockedScript(

@@ -1,6 +1,6 @@
 import { parseArgs } from "node:util";
 import { QuorateError } from "@quorate/contracts";
-import { decodeText, encodeText, hostConfig } from "@quorate/corosync-conf";
+import { hostConfig } from "@quorate/corosync-conf";
 import { createRealVmGate, type VmGate } from "@quorate/host";
 import { StartGuard } from "@quorate/host/resources";
 import {
@@ -34,7 +34,7 @@ export interface LoadGatesOptions {
  * Returns a summary for the operator. Throws the QuorateErrors of a service's start and of the gate's `load`.
  */
 export async function loadGates({ stateDir, configFile, gate, logger }: LoadGatesOptions): Promise<string> {
-  const text = decodeText(readRunningConf({ stateDir, configFile, logger }, encodeText));
+  const text = readRunningConf({ stateDir, configFile, logger });
   const { machines } = hostConfig(text, configFile);
   if (machines === undefined)
     return "The configuration has no section machines, so no packet filter for VMs is needed.";
