@@ -34,7 +34,9 @@ export type {
   VmDisk,
 } from "./hypervisor/hypervisor.ts";
 export type { StorageEndpoint, StorageNetwork } from "./storage/endpoints.ts";
-export { uuidOf } from "./hypervisor/domain-xml.ts";
+export { uuidOf } from "./definition/read-definition.ts";
+export { attribute, elementsIn, readXml } from "./definition/xml-elements.ts";
+export { namesProtocol } from "./storage/network-disks.ts";
 export { createRealHypervisor } from "./hypervisor/real-hypervisor.ts";
 export type { GatedVm, VmGate, VmGateInspection } from "./vm-gate/vm-gate.ts";
 export { checkVms } from "./vm-gate/vm-ruleset.ts";

@@ -5,7 +5,6 @@ import { domainText, parseDomain } from "./parse-domain.ts";
 import { child, children, isOnWebServer } from "./disk-layers.ts";
 import { withoutErrorDefaults } from "./error-defaults.ts";
 
-const HOST_NAME = /<host\s[^>]*\bname\s*=\s*["']([^"']+)["']/g;
 
 /**
  * Returns the definition as it is stored: with a UUID, and with storage hosts given by address, as the gates need them.
@@ -19,9 +18,6 @@ export async function completeDefinition(
 ): Promise<string> {
   // It may be the XML of a running VM.
   const xml = withoutErrorDefaults(given);
-  const hasNames = [...xml.matchAll(HOST_NAME)].some(([, name = ""]) => isName(name));
-  // Most definitions are complete, and need not be parsed.
-  if (/<uuid>\s*[^<\s]/.test(xml) && !hasNames) return xml;
   const domain = parseDomain(xml, fileName);
   return (await completeDomain(domain, uuidOf)) ? domainText(domain) : xml;
 }

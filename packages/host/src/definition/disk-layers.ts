@@ -5,6 +5,8 @@ import type { StorageNetwork } from "../storage/endpoints.ts";
 /** The ports that libvirt uses if the definition names none. */
 export const DEFAULT_PORTS: Readonly<Record<string, number>> = { nbd: 10809, iscsi: 3260, rbd: 6789 };
 
+export const WEB_PROTOCOLS = ["http", "https", "ftp", "ftps"];
+
 /** One image of a disk. */
 export interface DiskLayer {
   /** Libvirt's disk type: `file`, `block`, `network` or `volume`. */
@@ -50,7 +52,7 @@ export function dataStoresOf(disk: Element): DiskLayer[] {
 
 /** QEMU only reads from a web or FTP server, and needs its name for the virtual host and the certificate. */
 export function isOnWebServer(source: Element): boolean {
-  return ["http", "https", "ftp", "ftps"].includes(source.getAttribute("protocol") ?? "");
+  return WEB_PROTOCOLS.includes(source.getAttribute("protocol") ?? "");
 }
 
 /**

@@ -83,7 +83,7 @@ function hasQemuPolicies(disk: Element): boolean {
   return QEMU_POLICIES.every(([name, value]) => attribute(child(disk, "driver"), name) === value);
 }
 
-/** For a snapshot that libvirt has printed. It does not parse, because catalogs are merged by libvirt's spelling of names. */
+/** For a snapshot that libvirt has printed. It edits the text, because the result is compared with libvirt's output byte for byte. */
 export function printedWithoutErrorDefaults(xml: string): string {
   if (!hasErrorDefaults(xml)) return xml;
   return xml

@@ -2,19 +2,20 @@
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
 import { child, children } from "./disk-layers.ts";
 import { parseDomain } from "./parse-domain.ts";
-import { attribute, parseLibvirtXml, textAt } from "./xml-elements.ts";
+import { attribute, mayHaveValue, parseLibvirtXml, textAt } from "./xml-elements.ts";
 
 /** Whether the guest sees its host's CPU unchanged, so that it can migrate only to an identical one. */
 export function needsSameProcessor(xml: string): boolean {
-  return (
-    /host-passthrough|maximum/.test(xml) &&
-    ["host-passthrough", "maximum"].includes(attribute(cpuOf(xml), "mode"))
-  );
+  return hasCpuMode(xml, "host-passthrough") || hasCpuMode(xml, "maximum");
 }
 
 /** Whether libvirt fixes the guest's CPU at each start, as the best model that the host has. */
 export function usesHostModel(xml: string): boolean {
-  return xml.includes("host-model") && attribute(cpuOf(xml), "mode") === "host-model";
+  return hasCpuMode(xml, "host-model");
+}
+
+function hasCpuMode(xml: string, mode: string): boolean {
+  return mayHaveValue(xml, mode) && attribute(cpuOf(xml), "mode") === mode;
 }
 
 /** The model and features of a running guest's CPU, or null if it has no model. */

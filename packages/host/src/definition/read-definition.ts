@@ -10,6 +10,7 @@ import { isGatedPort } from "./open-vswitch.ts";
 import { parseDomain, definitionError, positionOf, textOf } from "./parse-domain.ts";
 import { readDisk, readDataStores, readPersistentMemory, isHostLocalDisk, isBelow } from "./read-disks.ts";
 import { obstaclesOf } from "./fencing-obstacles.ts";
+import { readXml, textAt } from "./xml-elements.ts";
 
 const UUID = /^([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{12})$/i;
 
@@ -80,13 +81,22 @@ export function readDomain(domain: Element, fileName: string, sharedMounts: read
 /** Returns the UUID in canonical form, because VMs are identified by it and their numbers are derived from it. */
 export function readUuid(domain: Element, name: string, fileName: string): string {
   const text = textOf(domain, "uuid") ?? "";
-  const parts = UUID.exec(text)?.slice(1);
-  if (parts !== undefined) return parts.join("-").toLowerCase();
+  const uuid = canonicalUuid(text);
+  if (uuid !== null) return uuid;
   throw definitionError(
     positionOf(child(domain, "uuid") ?? domain, fileName),
     text === "" ? `${name} has no UUID` : `${quotedShort(text)} is not a UUID`,
     "Add a <uuid>, for example from uuidgen. It must stay the same on every host.",
   );
+}
+
+/** Returns the UUID of any domain in canonical form, or null if it has none or the text is not XML. */
+export function uuidOf(xml: string): string | null {
+  return canonicalUuid(textAt(readXml(xml), "uuid"));
+}
+
+function canonicalUuid(text: string): string | null {
+  return UUID.exec(text)?.slice(1).join("-").toLowerCase() ?? null;
 }
 
 export function readMemory(domain: Element, fileName: string): number {

@@ -7,8 +7,8 @@ import { hasBridge, networkOfNic, readNetwork, resolveNic, restoreNics } from ".
 import { resolveVolume, resolveVolumeByPath, volumeLayers } from "./libvirt-volumes.ts";
 import { devicesOf } from "./xml-elements.ts";
 
-/** Detects resolved NICs, so that definitions without any need not be parsed. */
-const RESOLVED_NIC = /\sforward=/;
+/** Every resolved NIC has this attribute, so a definition without it need not be parsed. */
+const RESOLVED_NIC = " forward=";
 
 /**
  * Resolves the definition's libvirt networks and volumes through this host's libvirt. Unknown ones are left as they
@@ -20,7 +20,7 @@ export async function resolveDefinition(
   fileName: string,
   resources: LibvirtObjects,
 ): Promise<string> {
-  if (!/\s(network|pool)\s*=/.test(xml)) return xml;
+  if (!xml.includes("network") && !xml.includes("pool")) return xml;
   const domain = parseDomain(xml, fileName);
   return (await resolveDomain(domain, resources)) ? domainText(domain) : xml;
 }
@@ -47,7 +47,7 @@ export async function resolveDomain(domain: Element, resources: LibvirtObjects):
 
 /** Returns a stored definition with its NICs on libvirt networks restored to what the user wrote. */
 export function withLibvirtNetworks(xml: string): string {
-  if (!RESOLVED_NIC.test(xml)) return xml;
+  if (!xml.includes(RESOLVED_NIC)) return xml;
   const domain = parseDomain(xml, "the definition");
   restoreNics(domain);
   return domainText(domain);
@@ -58,7 +58,7 @@ export function withLibvirtNetworks(xml: string): string {
  * macvtap. The VM could then not be cut off, and other hosts would start it while it still answers.
  */
 export async function refuseUngatedNetworks(xml: string, resources: LibvirtObjects): Promise<void> {
-  if (!RESOLVED_NIC.test(xml)) return;
+  if (!xml.includes(RESOLVED_NIC)) return;
   for (const network of devicesOf(parseDomain(xml, "the definition"), "interface").map(networkOfNic)) {
     if (network === null || !hasBridge(network.kind)) continue;
     const found = await resources.network(network.name);

@@ -8,6 +8,34 @@ export function parseLibvirtXml(xml: string): Element {
   return new DOMParser().parseFromString(xml.trim(), "text/xml").documentElement as Element;
 }
 
+/** The root of a document, or null if the text is not XML. */
+export function readXml(xml: string): Element | null {
+  try {
+    return new DOMParser({ onError: () => {} }).parseFromString(xml.trim(), "text/xml").documentElement;
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * Like `readXml`, but omits the root's children from the first with one of the tags `before`. libvirt must have printed the
+ * document, because it indents these children by two blanks. This spares the parser the bulk, and the user's metadata.
+ */
+export function readFirstChildren(xml: string, root: string, ...before: readonly string[]): Element | null {
+  const ends = before.map((tag) => xml.indexOf(`\n  <${tag}`)).filter((index) => index !== -1);
+  return readXml(ends.length === 0 ? xml : `${xml.slice(0, Math.min(...ends))}</${root}>`);
+}
+
+/** Whether an attribute may have this value. If not, the caller need not parse, which takes a millisecond per VM. */
+export function mayHaveValue(xml: string, value: string): boolean {
+  return xml.includes(`'${value}'`) || xml.includes(`"${value}"`);
+}
+
+/** The elements with this tag at any depth below `parent`. */
+export function elementsIn(parent: Element | null, tag: string): Element[] {
+  return [...(parent?.getElementsByTagName(tag) ?? [])];
+}
+
 /** The first element at this path below `parent`. */
 export function descendant(parent: Element | null, ...path: readonly string[]): Element | null {
   return path.reduce((at, tag) => (at === null ? null : child(at, tag)), parent);
@@ -23,8 +51,8 @@ export function textAt(parent: Element | null, ...path: readonly string[]): stri
 }
 
 /** A domain's devices of one kind. */
-export function devicesOf(domain: Element, tag: string): Element[] {
-  const devices = child(domain, "devices");
+export function devicesOf(domain: Element | null, tag: string): Element[] {
+  const devices = descendant(domain, "devices");
   return devices === null ? [] : children(devices, tag);
 }
 

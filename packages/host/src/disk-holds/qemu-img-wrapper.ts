@@ -2,7 +2,9 @@
 import { chmod, constants } from "node:fs/promises";
 import { join } from "node:path";
 import { quotedForShell } from "@quorate/contracts";
+import { pathOf } from "../definition/disk-layers.ts";
 import { vmUser } from "../definition/vm-number.ts";
+import { attribute, elementsIn, readXml } from "../definition/xml-elements.ts";
 import { QEMU_IMG_WRAPPER } from "../scripts.embedded.ts";
 import {
   DaemonScript,
@@ -54,7 +56,7 @@ export interface ImageRequest {
 
 /** Whether a stored definition may have snapshots on disks that Quorate attaches. */
 export function needsWrapper(xml: string): boolean {
-  return mayHaveMarks(xml) && /type=["']qcow2/.test(xml);
+  return mayHaveMarks(xml) && elementsIn(readXml(xml), "*").some((each) => attribute(each, "type") === "qcow2");
 }
 
 export class QemuImgWrapper {
@@ -115,7 +117,8 @@ export class QemuImgWrapper {
 
   /** The overlays that were created for this persistent definition, with their backing images. */
   overlaysIn(xml: string): BackingImages {
-    const found = new Map([...this.#overlays].filter(([path]) => xml.includes(`${path}'`)));
+    const named = elementsIn(readXml(xml), "source").map(pathOf);
+    const found = new Map([...this.#overlays].filter(([path]) => named.some((each) => each.endsWith(path))));
     for (const { path } of found.values()) {
       const below = this.#overlays.get(path);
       if (below !== undefined) found.set(path, below);
@@ -123,7 +126,7 @@ export class QemuImgWrapper {
     return found;
   }
 
-  /** Call it once the stored definition has them. A merge may change their backing images later. */
+  /** Call this once the stored definition names the overlays, because a later merge may change their backing images. */
   forgetOverlays(overlays: BackingImages): void {
     for (const path of overlays.keys()) this.#overlays.delete(path);
   }

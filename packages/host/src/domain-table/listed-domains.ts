@@ -1,3 +1,4 @@
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { ListedDomain, SeenDefinition, SeenDomain } from "@quorate/contracts";
 import { definitionDigest } from "../definition/definition-digest.ts";
 import type { Hypervisor } from "../hypervisor/hypervisor.ts";
@@ -71,6 +72,8 @@ export class ListedDomains {
     for (const { name, uuid, stamp, known } of changed) {
       const xml = texts.get(uuid);
       if (xml === undefined) continue;
+      // Each definition is parsed, and this process also renews the gates.
+      await yieldToEventLoop();
       // The stamp is read again, because an edit may have come just before the dump.
       const isUnsaved =
         this.#doubted.get(uuid)?.wasRefused === true && (await stamps.ofDefinition(name)) === known?.stamp;

@@ -20,7 +20,7 @@ export interface VmFirmware {
 /** Returns null if the VM has no such files. Throws QuorateError DEFINITION_BROKEN. */
 export function firmwareOf(xml: string): VmFirmware | null {
   // Most definitions have neither UEFI nor a TPM, and need not be parsed.
-  if (!/nvram|pflash|firmware|<tpm/.test(xml)) return null;
+  if (!["nvram", "pflash", "firmware", "<tpm"].some((word) => xml.includes(word))) return null;
   const domain = parseDomain(xml, "the definition");
   const vm = child(domain, "name")?.textContent?.trim() ?? "";
   const uuid = readUuid(domain, vm, "the definition");

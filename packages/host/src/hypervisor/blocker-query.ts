@@ -2,8 +2,8 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { z } from "zod";
 import { libvirtBlockers } from "../definition/migration-blockers.ts";
+import { uuidOf } from "../definition/read-definition.ts";
 import { attribute, descendant, devicesOf, parseLibvirtXml } from "../definition/xml-elements.ts";
-import { uuidOf } from "./domain-xml.ts";
 import type { LiveVm, MigrationBlockers } from "./hypervisor.ts";
 
 const SEPARATOR = "@@quorate@@";

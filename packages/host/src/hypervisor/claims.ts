@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/contracts";
-import { vmNumber, vmUser } from "../definition/vm-number.ts";
-import { uuidOf } from "./domain-xml.ts";
-import type { DomainIdentity, LiveVm, ManagedVms, ObservedVm } from "./hypervisor.ts";
+import { uuidOf } from "../definition/read-definition.ts";
+import { hasOwnUser } from "../persistent/persistent-definition.ts";
+import type { DomainIdentity, ManagedVms, ObservedVm } from "./hypervisor.ts";
 
 interface Source {
   /** Lists the domains that have a process. */
@@ -37,9 +37,9 @@ export class Claims {
   }
 
   /** Whether this domain has taken the name of a claimed one. */
-  isNamesake({ name, xml }: LiveVm): boolean {
+  isNamesake({ name, uuid }: DomainIdentity): boolean {
     const claim = this.#claims.get(name);
-    return claim !== undefined && claim.uuid !== uuidOf(xml);
+    return claim !== undefined && claim.uuid !== uuid;
   }
 
   /** Returns the UUID for a command, or null if the VM has no process. Throws if the domain of that name is not known to be ours. */
@@ -95,8 +95,6 @@ export class Claims {
 
   /** Quorate starts each VM as a user that it derives from the UUID. That is the proof when a definition is lost. */
   async #hasOwnUser({ uuid }: DomainIdentity): Promise<boolean> {
-    const xml = await this.#source.liveXml(uuid);
-    const label = xml?.match(/<seclabel [^>]*model=['"]dac['"][^>]*>\s*<label>\+(\d+):/);
-    return Number(label?.[1]) === vmUser(vmNumber(uuid));
+    return hasOwnUser((await this.#source.liveXml(uuid)) ?? "");
   }
 }

@@ -1,3 +1,5 @@
+import { attribute, descendant, readFirstChildren, textAt } from "../definition/xml-elements.ts";
+import type { DomainIdentity } from "./hypervisor.ts";
 import type { VirshSession } from "./virsh-session.ts";
 import { virsh } from "./virsh.ts";
 
@@ -5,13 +7,6 @@ import { virsh } from "./virsh.ts";
 const BATCH_SIZE = 32;
 /** The limit for the XML of one batch. A domain with many disks and snapshots has about 100 KiB. */
 const OUTPUT_LIMIT_BYTES = 33_554_432;
-const ENTITIES: Readonly<Record<string, string>> = {
-  "&amp;": "&",
-  "&apos;": "'",
-  "&quot;": '"',
-  "&lt;": "<",
-  "&gt;": ">",
-};
 
 /**
  * Returns the XML of these domains, as `virsh dumpxml` prints it with `flags`. `handles` are unambiguous names or
@@ -41,19 +36,17 @@ export async function domainXml(
   return found;
 }
 
+/** Splits virsh's output into its documents, byte for byte. */
 export function domainsIn(text: string): string[] {
   return [...text.matchAll(/^<domain [^]*?^<\/domain>$/gm)].map(([xml]) => xml);
 }
 
-/** Returns the domain's name, or null if this is the XML of an inactive domain. */
-export function nameOfRunning(xml: string): string | null {
-  if (!/^<domain [^>]*\bid='/.test(xml)) return null;
-  const name = /^ {2}<name>(.*)<\/name>$/m.exec(xml)?.[1];
-  return name?.replaceAll(/&\w+;/g, (entity) => ENTITIES[entity] ?? entity) ?? null;
-}
-
-/** Returns the domain's UUID. Its metadata and comments may name others. */
-export function uuidOf(xml: string): string | null {
-  const own = xml.replaceAll(/<!--[^]*?-->|<metadata[\s>][^]*?<\/metadata>/g, "");
-  return /<uuid>\s*([\da-f-]{36})\s*</i.exec(own)?.[1]?.toLowerCase() ?? null;
+/** Takes XML that libvirt has printed. It is fast enough for all the domains of a host. */
+export function identityOf(xml: string): DomainIdentity & { readonly isRunning: boolean } {
+  const domain = readFirstChildren(xml, "domain", "metadata", "memory");
+  return {
+    name: descendant(domain, "name")?.textContent ?? "",
+    uuid: textAt(domain, "uuid"),
+    isRunning: attribute(domain, "id") !== "",
+  };
 }

@@ -1,7 +1,7 @@
 import { type ListedDomain, type MigrationProgress, QuorateError } from "@quorate/contracts";
 import { parseDomain } from "../definition/parse-domain.ts";
 import { isStartedOutside, prepareDefinition } from "../definition/prepare-definition.ts";
-import { readDefinition } from "../definition/read-definition.ts";
+import { readDefinition, uuidOf } from "../definition/read-definition.ts";
 import { Claims } from "./claims.ts";
 import { FakeResources } from "./fake-resources.ts";
 import { vmNumber } from "../definition/vm-number.ts";
@@ -124,7 +124,7 @@ class FakeHypervisor implements Hypervisor {
     this.#assertAvailable();
     return names.flatMap((name) => {
       const guest = this.#vms.guests.get(name);
-      return guest === undefined || this.#claims.isNamesake(guest)
+      return guest === undefined || this.#claims.isNamesake({ name, uuid: uuidOf(guest.xml) ?? "" })
         ? []
         : [{ name, xml: restoreDisks(guest.xml) }];
     });
@@ -143,7 +143,7 @@ class FakeHypervisor implements Hypervisor {
       ...transient.map(({ name, xml }) => ({ name, xml, autostart: false, persistent: false })),
     ].map((each) => ({
       hasSavedState: false,
-      uuid: /<uuid>(.*?)<\/uuid>/.exec(each.xml)?.[1] ?? "",
+      uuid: uuidOf(each.xml) ?? "",
       ...each,
     }));
   }
@@ -187,7 +187,7 @@ class FakeHypervisor implements Hypervisor {
     this.#assertAvailable();
     const { persistentDomains, guests } = this.#vms;
     const [old, domain] =
-      [...persistentDomains].find(([, { xml }]) => xml.includes(`<uuid>${uuid}</uuid>`)) ?? [];
+      [...persistentDomains].find(([, { xml }]) => uuidOf(xml) === uuid) ?? [];
     if (old === undefined || domain === undefined || guests.has(old)) return;
     persistentDomains.delete(old);
     persistentDomains.set(name, { ...domain, xml: domain.xml.replace(/<name>[^<]*/, () => `<name>${name}`) });

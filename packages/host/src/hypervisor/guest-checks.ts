@@ -1,8 +1,11 @@
 /** What libvirt and the guest agent can tell about a running guest, and the guest's clock. */
 import { QuorateError } from "@quorate/contracts";
+import type { Element } from "@xmldom/xmldom";
+import { child } from "../definition/disk-layers.ts";
+import { attribute, descendant, devicesOf, readXml } from "../definition/xml-elements.ts";
 import type { DomainCommand } from "./virsh.ts";
 
-/** Runs a virsh command on the guest's domain. It returns null if that is not running. */
+/** Runs a virsh command on the guest's domain. Returns null if the domain is not running. */
 type Run = (command: DomainCommand) => Promise<string | null>;
 
 /** Every probe of a hung agent waits this long too. */
@@ -11,7 +14,16 @@ const PING_AGAIN_S = 2;
 const ANSWER_S = 5;
 
 const SAME_TIME_S = 5;
-const AGENT_CONNECTED = /name='org\.qemu\.guest_agent\.0' state='connected'/;
+
+async function readDomain(run: Run): Promise<Element | null> {
+  return readXml((await run((domain) => ["dumpxml", domain])) ?? "");
+}
+
+function isAgentConnected(domain: Element | null): boolean {
+  return devicesOf(domain, "channel")
+    .map((channel) => child(channel, "target"))
+    .some((target) => attribute(target, "name") === "org.qemu.guest_agent.0" && attribute(target, "state") === "connected");
+}
 
 /**
  * Asks the agent for the guest's time, or with `flags` to set it, and returns the error if there is one. `qemu-agent-command` could send a plain
@@ -27,8 +39,9 @@ async function askAgent(run: Run, ...flags: string[]): Promise<string | null> {
 }
 
 /**
- * Returns whether the guest's file systems are frozen, or null if the agent does not say. It refuses most commands while
- * they are, in the same words as one that it is configured to refuse. Only ask after a failure: this taints the domain.
+ * Returns whether the guest's file systems are frozen, or null if the agent does not say. A frozen agent refuses most
+ * commands with the same error as a command that is disabled in its configuration. Ask only after a failure, because the
+ * question taints the domain.
  */
 async function isFrozen(run: Run, timeoutS: number): Promise<boolean | null> {
   const command = JSON.stringify({ execute: "guest-fsfreeze-status" });
@@ -49,7 +62,7 @@ async function isFrozen(run: Run, timeoutS: number): Promise<boolean | null> {
 
 export async function pingAgent(run: Run): Promise<string | null> {
   const failure = await askAgent(run);
-  // An agent that refuses a command is alive. Its words, which are never translated, spare the domain the taint.
+  // An agent that refuses a command is alive. The error is never translated, and recognising it avoids tainting the domain.
   if (failure === null || failure.includes("has been disabled")) return null;
   return (await isFrozen(run, PING_AGAIN_S)) === null ? failure : null;
 }
@@ -64,9 +77,9 @@ export async function currentJob(run: Run): Promise<string | null> {
 export async function signOfBackup(run: Run): Promise<string | null> {
   const job = await currentJob(run);
   if (job !== null) return `libvirt runs a job for it (${job})`;
-  const xml = (await run((domain) => ["dumpxml", domain])) ?? "";
-  if (xml.includes("<mirror ")) return "libvirt is copying or merging one of its disks";
-  const hasRefused = AGENT_CONNECTED.test(xml) && (await askAgent(run)) !== null;
+  const domain = await readDomain(run);
+  if (devicesOf(domain, "disk").some((disk) => child(disk, "mirror") !== null)) return "libvirt is copying or merging one of its disks";
+  const hasRefused = isAgentConnected(domain) && (await askAgent(run)) !== null;
   return hasRefused && (await isFrozen(run, ANSWER_S)) === true
     ? "its file systems are frozen, as for a backup"
     : null;
@@ -77,10 +90,10 @@ export async function signOfBackup(run: Run): Promise<string | null> {
  * a driver for that clock. Such a guest gets the host's time instead, unless its definition gives it a time of its own.
  */
 export async function setClock(run: Run): Promise<string | null> {
-  const xml = (await run((domain) => ["dumpxml", domain])) ?? "";
-  if (!AGENT_CONNECTED.test(xml)) return "it has no guest agent";
+  const domain = await readDomain(run);
+  if (!isAgentConnected(domain)) return "it has no guest agent";
   const failure = (await askAgent(run, "--sync")) ?? (await whySyncIsUnsure(run));
-  const hasOwnTime = /<clock offset='(variable|absolute)'/.test(xml);
+  const hasOwnTime = ["variable", "absolute"].includes(attribute(descendant(domain, "clock"), "offset"));
   if (failure === null || hasOwnTime) return failure;
   const refusal = await askAgent(run, "--now");
   // The agent also fails if it has set the time, and only cannot write it to the hardware clock.

@@ -2,7 +2,7 @@
 import type { ListedDomain } from "@quorate/contracts";
 import { DOMAIN_LIST_COMMAND, parseDomainList } from "./domain-list.ts";
 import type { DomainIdentity, KnownDomain, LiveVm } from "./hypervisor.ts";
-import { domainXml, nameOfRunning, uuidOf } from "./domain-xml.ts";
+import { domainXml, identityOf } from "./domain-xml.ts";
 import { restoreDisks } from "../storage/kinds.ts";
 import { queryActive } from "./state-query.ts";
 import { isTestDomain } from "./test-domains.ts";
@@ -17,10 +17,8 @@ export async function liveDomains(libvirt: LibvirtClient, names: readonly string
   );
   const found = await domainXml(libvirt.session, running);
   return found.flatMap((xml) => {
-    const name = nameOfRunning(xml);
-    return name === null || libvirt.claims.isNamesake({ name, xml })
-      ? []
-      : [{ name, xml: restoreDisks(xml) }];
+    const { name, uuid, isRunning } = identityOf(xml);
+    return isRunning && !libvirt.claims.isNamesake({ name, uuid }) ? [{ name, xml: restoreDisks(xml) }] : [];
   });
 }
 
@@ -46,7 +44,7 @@ export async function persistentXml(
   uuids: readonly string[],
 ): Promise<Map<string, string>> {
   const found = await domainXml(session, uuids, "--inactive --security-info");
-  return new Map(found.map((xml) => [uuidOf(xml) ?? "", xml]));
+  return new Map(found.map((xml) => [identityOf(xml).uuid, xml]));
 }
 
 export async function listSnapshots(libvirt: LibvirtClient, name: string): Promise<string[]> {

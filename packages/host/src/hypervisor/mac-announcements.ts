@@ -1,5 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { BackgroundJob } from "@quorate/contracts/jobs";
+import { targetOf } from "../definition/disk-layers.ts";
+import { devicesOf, readXml } from "../definition/xml-elements.ts";
 import { domainXml } from "./domain-xml.ts";
 import { heldPorts } from "./held-ports.ts";
 import type { VirshSession } from "./virsh-session.ts";
@@ -54,7 +56,7 @@ export class MacAnnouncements {
     const held = await heldPorts(this.#linkDirectory);
     for (const uuid of held.size === 0 ? [] : unchecked) {
       const [xml = ""] = await domainXml(this.#session, [uuid]).catch(() => []);
-      const ports = [...held].filter((port) => xml.includes(`<target dev='${port}'`));
+      const ports = devicesOf(readXml(xml), "interface").map(targetOf).filter((port) => held.has(port));
       this.#held.set(uuid, { ports, untilMs: performance.now() + HELD_MOST_MS });
     }
     for (const [uuid, { ports, untilMs }] of this.#held) {

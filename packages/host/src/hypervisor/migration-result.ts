@@ -1,6 +1,7 @@
 /** The two proofs that the source of a live migration will never run again (ADR 97). */
 import { readFileSync, watch } from "node:fs";
 import { join } from "node:path";
+import { attribute, descendant, readFirstChildren } from "../definition/xml-elements.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { runTool } from "../tools/run-tool.ts";
 import type { MigrationResult } from "./hypervisor.ts";
@@ -9,7 +10,7 @@ const COMPLETED = "completed";
 const RECORD_RESULT = `exec 9>"$0" && flock 9 && "$@" >/dev/null && echo ${COMPLETED} >&9`;
 const STILL_LOCKED = 3;
 
-/** A tool that runs in the returned context locks the file, and notes its success there, also if this process has died. */
+/** A tool that runs in the returned context locks `file` and records its success in it, even if this process has died. */
 export function recordingResult(context: HostContext, file: string): HostContext {
   return { ...context, commandPrefix: ["sh", "-c", RECORD_RESULT, file, ...(context.commandPrefix ?? [])] };
 }
@@ -36,12 +37,11 @@ export async function readResult({ nowUs }: HostContext, file: string): Promise<
  * its daemon. The format is private to libvirt. If it changes, nothing matches, and the caller waits for virsh.
  */
 export function isConfirmed(status: string): boolean {
-  // The domain's own XML follows, and holds the user's text.
-  const head = status.slice(0, Math.max(0, status.indexOf("<domain ")));
-  return /<job [^>]*\basync='migration out' phase='confirm3'/.test(head);
+  const job = descendant(readFirstChildren(status, "domstatus", "domain "), "job");
+  return attribute(job, "async") === "migration out" && attribute(job, "phase") === "confirm3";
 }
 
-/** Calls back once the domain's status file `isConfirmed`, which it may miss. Returns a function that ends the watch. */
+/** Calls back when the domain's status file `isConfirmed`. That phase is short and may be missed. Returns a function that ends the watch. */
 export function watchConfirmation(directory: string, name: string, confirmed: () => void): () => void {
   const check = (file: string) => {
     try {

@@ -1,12 +1,12 @@
 import { type MigrationProgress, QuorateError } from "@quorate/contracts";
 import { completeDefinition } from "../definition/complete-definition.ts";
+import { uuidOf } from "../definition/read-definition.ts";
 import { copyBootFiles } from "./boot-files.ts";
 import type { HostResources } from "./host-resources.ts";
 import { currentJob } from "./guest-checks.ts";
 import type { MemoryDestination, MigrationResult, MigrationTarget } from "./hypervisor.ts";
 import { parseDomain } from "../definition/parse-domain.ts";
 import { isStartedOutside, prepareDefinition } from "../definition/prepare-definition.ts";
-import { uuidOf } from "./domain-xml.ts";
 import { vmNumber } from "../definition/vm-number.ts";
 import type { MigrationTracker } from "./migration-tracker.ts";
 import { resolveDefinition } from "../definition/resolve-definition.ts";

@@ -7,6 +7,8 @@ import {
   QuorateError,
   startLimitMs,
 } from "@quorate/contracts";
+import { uuidOf } from "../definition/read-definition.ts";
+import { readXml, textAt } from "../definition/xml-elements.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
 import { DomainEvents } from "./domain-events.ts";
@@ -31,7 +33,6 @@ import type {
   MigrationTarget,
   ObservedVm,
 } from "./hypervisor.ts";
-import { uuidOf } from "./domain-xml.ts";
 import { statusStampOf, STATUS_DIRECTORY, StatusDirectory } from "./status-files.ts";
 import { openVswitchBypass } from "../definition/open-vswitch.ts";
 import { hostLinks } from "../tools/host-links.ts";
@@ -368,7 +369,7 @@ class RealHypervisor implements Hypervisor {
 
   async rebootInPlace(name: string): Promise<void> {
     const [live] = await this.live([name]);
-    if (live?.xml.includes("<on_reboot>destroy<") === false) return;
+    if (live !== undefined && textAt(readXml(live.xml), "on_reboot") !== "destroy") return;
     const command = (domain: string) => ["set-lifecycle-action", domain, "reboot", "restart", "--live"];
     await this.#libvirt.runOnExisting(name, command);
   }

@@ -3,8 +3,10 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
+import { children } from "../definition/disk-layers.ts";
 import { withoutTopoext } from "../definition/guest-cpu.ts";
 import { readNetwork } from "../definition/libvirt-networks.ts";
+import { attribute, descendant, elementsIn, readXml, textAt } from "../definition/xml-elements.ts";
 import { linesOf } from "../hypervisor/virsh.ts";
 import type { Platform, Requirement } from "./types.ts";
 import { type Capabilities, cpuKey, type EmulatorFacts, type LibvirtFacts, platformKey } from "./verdicts.ts";
@@ -96,28 +98,25 @@ function flagsOf({ emulator, arch, virtType, machine }: Platform, emulatorFlag: 
     .join(" ");
 }
 
-/**
- * libvirt prints these lists in a fixed format, and regular expressions are a hundred times faster than the XML parser.
- */
 function capabilitiesOf(xml: string): Capabilities | null {
-  if (!xml.startsWith("<domainCapabilities")) return null;
+  const root = readXml(xml);
+  if (root?.tagName !== "domainCapabilities") return null;
+  const named = (path: readonly string[], tag: string, name: string) =>
+    elementsIn(descendant(root, ...path), tag).find(
+      (each) => attribute(each, "name") === name && attribute(each, "supported") !== "no",
+    );
   const lists = {
-    firmware: /<enum name='firmware'(?:\/>|>([^]*?)<\/enum>)/,
-    display: /<graphics supported='yes'>\s*<enum name='type'>([^]*?)<\/enum>/,
-    TPM: /<tpm supported='yes'>[^]*?<enum name='backendModel'(?:\/>|>([^]*?)<\/enum>)/,
-    "Hyper-V feature": /<hyperv supported='yes'>\s*<enum name='features'>([^]*?)<\/enum>/,
-    "CPU model": /<mode name='custom' supported='yes'>([^]*?)<\/mode>/,
+    firmware: named(["os"], "enum", "firmware"),
+    display: named(["devices", "graphics"], "enum", "type"),
+    TPM: named(["devices", "tpm"], "enum", "backendModel"),
+    "Hyper-V feature": named(["features", "hyperv"], "enum", "features"),
+    "CPU model": named(["cpu"], "mode", "custom"),
   };
-  const listed = Object.fromEntries(
-    Object.entries(lists).flatMap(([kind, pattern]) => {
-      const found = pattern.exec(xml);
-      const values = [...(found?.[1] ?? "").matchAll(/>([^<>]+)<\/(?:value|model)>/g)].map(
-        ([, value = ""]) => value,
-      );
-      return found === null ? [] : [[kind, values] as const];
-    }),
-  );
-  return { ...listed, path: /<path>([^<]*)<\/path>/.exec(xml)?.[1] ?? "" };
+  const listed = Object.entries(lists).flatMap(([kind, list]) => {
+    if (list === undefined) return [];
+    return [[kind, [...children(list, "value"), ...children(list, "model")].map((each) => textAt(each))] as const];
+  });
+  return { ...Object.fromEntries(listed), path: textAt(root, "path") };
 }
 
 async function incompatibleCpus(run: RunVirsh, requirements: readonly Requirement[]): Promise<Set<string>> {

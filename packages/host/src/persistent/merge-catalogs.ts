@@ -1,9 +1,9 @@
 import type { CatalogEntry, DomainBaseline, SnapshotCatalog } from "@quorate/contracts";
 import { definitionDigest } from "../definition/definition-digest.ts";
+import { descendant, readFirstChildren } from "../definition/xml-elements.ts";
 
-/** libvirt has printed the XML, so patterns are enough to read it. */
-const OWN_NAME = /^ {2}<name>(.*)<\/name>$/m;
-const PARENT = /^ {2}<parent>\s*<name>(.*)<\/name>\s*<\/parent>\n/m;
+/** The link to a parent is removed from the text, because an entry is compared with libvirt's output byte for byte. */
+const PARENT_LINES = /^ {2}<parent>\s*<name>.*<\/name>\s*<\/parent>\n/m;
 
 export function keyOf({ kind, name }: CatalogEntry): string {
   return `${kind}/${name}`;
@@ -39,15 +39,16 @@ export function mergeCatalogs(
 
 /** libvirt refuses an entry whose parent it lacks, and another host may have deleted that parent. */
 function parentsFirst(entries: readonly CatalogEntry[]): CatalogEntry[] {
-  const open = new Map(entries.map((entry) => [`${entry.kind}/${OWN_NAME.exec(entry.xml)?.[1]}`, entry]));
+  const open = new Map(entries.map((entry) => [keyOf(entry), entry]));
   const sorted = new Map<string, CatalogEntry>();
   const add = (key: string): void => {
     const entry = open.get(key);
     if (entry === undefined) return;
     open.delete(key);
-    const parent = `${entry.kind}/${PARENT.exec(entry.xml)?.[1] ?? ""}`;
+    const root = readFirstChildren(entry.xml, `domain${entry.kind}`, "domain ");
+    const parent = `${entry.kind}/${descendant(root, "parent", "name")?.textContent ?? ""}`;
     add(parent);
-    sorted.set(key, sorted.has(parent) ? entry : { ...entry, xml: entry.xml.replace(PARENT, "") });
+    sorted.set(key, sorted.has(parent) ? entry : { ...entry, xml: entry.xml.replace(PARENT_LINES, "") });
   };
   for (const key of open.keys()) add(key);
   return [...sorted.values()];

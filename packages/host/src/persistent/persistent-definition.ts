@@ -8,25 +8,24 @@ import { readUuid } from "../definition/read-definition.ts";
 import { hostImagesOf } from "../definition/read-disks.ts";
 import { disksOf } from "../definition/running-disks.ts";
 import { isVmLink, isVmUser, vmNumber, vmUser } from "../definition/vm-number.ts";
-import { attribute, devicesOf, textAt } from "../definition/xml-elements.ts";
+import { attribute, devicesOf, readXml, textAt } from "../definition/xml-elements.ts";
 import { restoreBootFiles, withBootFileCopies } from "../hypervisor/boot-files.ts";
 import { restoreDisks, unmarkDisks } from "../storage/kinds.ts";
 
 export const SOURCE = "libvirt's definition";
 
-/** It has the VM's own user, taps and disk paths, so the gates hold even a start that no hook has checked. */
+/** The result has the VM's own user, taps and disk paths, so the gates also cover a start that no hook has checked. */
 export function persistentDefinition(stored: string): string {
   const number = vmNumber(readUuid(parseDomain(stored, SOURCE), "the VM", SOURCE));
   return withBootFileCopies(prepareDefinition(stored, { number }));
 }
 
-/**
- * Whether XML that libvirt has printed stems from `persistentDefinition`, and is no clone of such a domain. It does not parse,
- * so any size will do.
- */
+/** Whether the domain has the user that Quorate derives from its UUID. A clone has another UUID, and so does not. */
 export function hasOwnUser(xml: string): boolean {
-  const uuid = /^ {2}<uuid>(.*)<\/uuid>/m.exec(xml)?.[1] ?? "";
-  return Number(/^ {4}<label>\+(\d+):/m.exec(xml)?.[1]) === vmUser(vmNumber(uuid));
+  const domain = readXml(xml);
+  if (domain === null) return false;
+  const user = vmUser(vmNumber(textAt(domain, "uuid")));
+  return textAt(userLabelOf(domain), "label").startsWith(`+${user}:`);
 }
 
 /** Returns an edited persistent definition as `vm define` takes it. Throws QuorateError DEFINITION_BROKEN. */

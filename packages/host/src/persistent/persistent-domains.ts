@@ -7,6 +7,7 @@ import {
   type SnapshotCatalog,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
+import { attribute, elementsIn, readXml } from "../definition/xml-elements.ts";
 import { parseDomainStates } from "../hypervisor/domain-states.ts";
 import { domainsIn } from "../hypervisor/domain-xml.ts";
 import { unanswered, virsh } from "../hypervisor/virsh.ts";
@@ -134,8 +135,8 @@ export class PersistentDomains {
     const which = [uuid, "--checkpointname", checkpoint.name];
     // libvirt omits the size for a bitmap that is missing or inconsistent. It may refuse during a backup.
     const xml = await this.#virsh("checkpoint-dumpxml", ...which, "--size", "--no-domain").catch(() => "");
-    const disks = xml.match(/<disk [^>]*checkpoint='bitmap'[^>]*>/g) ?? [];
-    if (disks.length === 0 || disks.some((disk) => disk.includes(" size='"))) return false;
+    const disks = elementsIn(readXml(xml), "disk").filter((disk) => attribute(disk, "checkpoint") === "bitmap");
+    if (disks.length === 0 || disks.some((disk) => disk.hasAttribute("size"))) return false;
     // This removes an inconsistent bitmap, whose name would stay taken, but fails for a missing one.
     await this.#virsh("checkpoint-delete", ...which).catch(() => this.forget(uuid, checkpoint));
     return true;

@@ -1,10 +1,10 @@
 /** Rewrites the definitions in a snapshot's metadata, which a revert starts. */
 import type { Document, Element } from "@xmldom/xmldom";
-import { children, layersOf, pathOf } from "../definition/disk-layers.ts";
+import { child, children, layersOf, pathOf } from "../definition/disk-layers.ts";
 import { hasErrorDefaults, withErrorDefaults, withoutErrorDefaults } from "../definition/error-defaults.ts";
 import { domainText, parseDomain } from "../definition/parse-domain.ts";
 import { disksOf } from "../definition/running-disks.ts";
-import { parseLibvirtXml, renamedElement, textAt } from "../definition/xml-elements.ts";
+import { attribute, parseLibvirtXml, renamedElement, textAt } from "../definition/xml-elements.ts";
 import { restoreBootFiles } from "../hypervisor/boot-files.ts";
 import { withBackingImages } from "../storage/backing-images.ts";
 import { restoreDisks, withMarksOf } from "../storage/kinds.ts";
@@ -17,8 +17,8 @@ import { namedBackingImages } from "./external-snapshots.ts";
 import { persistentDefinition, SOURCE, withoutPreparation } from "./persistent-definition.ts";
 
 /**
- * A snapshot may be older than the VM's adoption, its name or its kind of storage. Returns it with its definitions prepared,
- * or byte for byte if they are. `resolve` looks up their networks.
+ * A snapshot may be older than the VM's adoption, its name or its kind of storage. Returns the snapshot with prepared
+ * definitions, or byte for byte if they are prepared already. `resolve` looks up a definition's networks.
  */
 export function preparedSnapshot(
   xml: string,
@@ -29,8 +29,7 @@ export function preparedSnapshot(
   const name = textAt(current, "name");
   // A start on NFS needs whole chains, and libvirt drops them from a snapshot when it deletes the parent.
   const backing: BackingImages = marksOf(current, "nfs").length > 0 ? namedBackingImages(current) : new Map();
-  // libvirt opens the memory's file before the hook, when the VM's own mount is missing or about to be replaced.
-  return withDefinitions(xml.replace(/^ {2}<memory .*/m, withoutPrivatePaths), async (domain) => {
+  return withDefinitions(withPlainMemoryPath(xml), async (domain) => {
     const hasName = textAt(domain, "name") === name;
     for (const each of children(domain, "name")) each.textContent = name;
     const text = domainText(domain);
@@ -39,6 +38,16 @@ export function preparedSnapshot(
     if (!hasName || unpreparedPart(text, prepared) !== null) return withErrorDefaults(prepared);
     return hasErrorDefaults(text) ? null : withErrorDefaults(text);
   });
+}
+
+/** libvirt opens the memory's file before the hook, when the VM's own mount is missing or about to be replaced. */
+function withPlainMemoryPath(xml: string): string {
+  const snapshot = parseLibvirtXml(xml);
+  const memory = child(snapshot, "memory");
+  const file = attribute(memory, "file");
+  if (withoutPrivatePaths(file) === file) return xml;
+  memory?.setAttribute("file", withoutPrivatePaths(file));
+  return domainText(snapshot);
 }
 
 /** Returns the snapshot as plain libvirt can revert to it, and byte for byte if it can already. */

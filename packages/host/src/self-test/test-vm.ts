@@ -2,6 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { QuorateError } from "@quorate/contracts";
+import { readXml, textAt } from "../definition/xml-elements.ts";
 import { selfTestDomain } from "../hypervisor/test-domains.ts";
 import { SYSTEM_URI, virsh } from "../hypervisor/virsh.ts";
 import type { HostContext } from "../tools/host-context.ts";
@@ -22,7 +23,7 @@ export interface Platform {
 
 /** Throws QuorateError if libvirt does not answer, or has no QEMU. */
 export async function findPlatform(host: HostContext): Promise<Platform> {
-  const hasKvm = (await virsh(host, VIRSH, ["domcapabilities"])).includes("<domain>kvm</domain>");
+  const hasKvm = textAt(readXml(await virsh(host, VIRSH, ["domcapabilities"])), "domain") === "kvm";
   return { hasKvm, hasVhost: hasKvm && existsSync("/dev/vhost-net") };
 }
 

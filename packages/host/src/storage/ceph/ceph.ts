@@ -1,4 +1,5 @@
 import { DEFAULT_PORTS, type DiskLayer, hostsOf, networksOf } from "../../definition/disk-layers.ts";
+import { mayHaveValue } from "../../definition/xml-elements.ts";
 import { isWithin } from "../../tools/subnets.ts";
 import { serversOf, usesProtocol } from "../network-disks.ts";
 import type { StorageKind } from "../storage-kind.ts";
@@ -23,7 +24,7 @@ export const ceph: StorageKind = {
       ? "is cut off by machines.storage_network only once nothing else of this VM is in the way"
       : `can be cut off only if machines.storage_network includes Ceph's OSDs and its monitors (${monitors.join(", ")})`;
   },
-  dependsOnConfig: (xml) => /\bprotocol\s*=\s*["']rbd["']/.test(xml),
+  dependsOnConfig: (xml) => mayHaveValue(xml, "rbd"),
   applyConfig: (xml, { storageNetworks = [] }, failsOver) =>
     withStorageNetworks(xml, storageNetworks, failsOver),
   rewrite: dropNetworkHosts,

@@ -1,17 +1,17 @@
-/** These checks run at every poll, so they search the XML instead of parsing it. */
-const ISCSI = /\bprotocol\s*=\s*["']iscsi["']/;
-const WEB_MEDIUM = /\bprotocol\s*=\s*["'](?:https?|ftps?)["']/;
-const CHARACTER_DEVICE_PORT = /\bservice\s*=\s*["'](\d+)["']/g;
+import { WEB_PROTOCOLS } from "../../definition/disk-layers.ts";
+import { attribute, elementsIn, readXml } from "../../definition/xml-elements.ts";
+import { namesProtocol } from "../network-disks.ts";
+
 const ISCSI_PORT = 3260;
 const DNS_PORT = 53;
 
 export function usesIscsi(xml: string): boolean {
-  return ISCSI.test(xml);
+  return namesProtocol(xml, "iscsi");
 }
 
 /** Whether the VM's process may have to connect to servers whose addresses are not in its definition. */
 export function hasUnnamedServers(xml: string): boolean {
-  return ISCSI.test(xml) || WEB_MEDIUM.test(xml);
+  return namesProtocol(xml, "iscsi", ...WEB_PROTOCOLS);
 }
 
 /**
@@ -21,6 +21,7 @@ export function hasUnnamedServers(xml: string): boolean {
 export function couldBePortal(xml: string, port: number): boolean {
   if (port === ISCSI_PORT) return true;
   // A web server may redirect to any port as well.
-  if (port === DNS_PORT || WEB_MEDIUM.test(xml)) return false;
-  return ![...xml.matchAll(CHARACTER_DEVICE_PORT)].some(([, each]) => Number(each) === port);
+  if (port === DNS_PORT || namesProtocol(xml, ...WEB_PROTOCOLS)) return false;
+  // A character device may connect to a TCP port.
+  return !elementsIn(readXml(xml), "source").some((source) => Number(attribute(source, "service")) === port);
 }

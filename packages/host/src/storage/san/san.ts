@@ -29,7 +29,7 @@ export const san: StorageKind = {
     return `is on a SAN whose reservations are not tested. A failover needs a power device, a watchdog, or: quorate storage test ${name} --scratch DEVICE`;
   },
   whyLocal: (layer, marks) => markIn(layer, marks)?.["obstacle"] ?? null,
-  dependsOnConfig: (xml) => mayHaveMarks(xml) && /\sluns=/.test(xml),
+  dependsOnConfig: (xml) => mayHaveMarks(xml) && xml.includes("luns="),
   applyConfig(xml, { luns: listed = [] }) {
     const domain = parseDomain(xml, "the definition");
     const marks = marksOf(domain, "san");

@@ -12,7 +12,7 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import { type InheritedMigration, samePlacement, type VmStep } from "@quorate/core-vm";
-import type { Hypervisor } from "@quorate/host";
+import { type Hypervisor, namesProtocol } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
 import { MigrationNotes } from "./notes.ts";
@@ -83,7 +83,7 @@ export class Migrations {
   /** QEMU gives an RBD image's lock back when it closes the image, for which its gate must still be open. */
   #mayLockOnCeph(vm: VmId): boolean {
     const xml = this.#definitionOf(vm);
-    return xml === undefined || /\bprotocol\s*=\s*['"]rbd['"]/.test(xml);
+    return xml === undefined || namesProtocol(xml, "rbd");
   }
 
   #definitionOf(vm: VmId): string | undefined {
