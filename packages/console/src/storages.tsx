@@ -43,8 +43,7 @@ function Listing({ list, hosts }: { list: StorageList; hosts: HostNames }) {
   );
   const rank = (line: StorageLine) => TONES_IN_ORDER.indexOf(toneOf(line));
   const shown = wanted.toSorted((left, right) => rank(left) - rank(right)).slice(0, ROWS_AT_MOST);
-  // The table says for each storage whether it needs proof.
-  const notes = storageNotes(list, hosts).filter((note) => !note.startsWith('"needs proof"'));
+  const notes = storageNotes(list, hosts);
   return (
     <>
       {notes.length > 0 && (

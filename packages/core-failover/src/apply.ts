@@ -392,7 +392,7 @@ function applyCarrierSeen(context: FailoverContext, device: string, carrier: Car
       carrier === "missing"
         ? `The network interface ${device} is missing.`
         : `The link of ${device} is ${carrier}.`;
-    context.recordReason("CARRIER", message);
+    context.recordReason("CARRIER", message, { device, link: carrier });
   }
   // The filter is bound to the device that disappeared, so the tables must be reloaded for the new one.
   if (was === "missing") state.gate.loadedFor = "(device came back)";

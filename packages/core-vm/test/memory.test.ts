@@ -201,7 +201,7 @@ describe("an arrival", () => {
     const told = mentioning(figures, "500 for the host", command);
     expect(planWithout(master.state, [2], master.nowUs).left).toMatchObject([{ reason: { message: told } }]);
     expect(described(master).noOtherHost).toEqual([
-      { vms: ["a"], why: mentioning(figures), remedy: mentioning(command) },
+      { vms: ["a"], why: mentioning(figures), lacksRoom: true, remedy: mentioning(command) },
     ]);
     master.input({ kind: "move", vm: "a", to: 3 });
     master.advance(ALL, 5_000_000);

@@ -45,13 +45,19 @@ describe("a VM has no other host", () => {
     expect(stuck(beside(change, {}))).toEqual([]);
   });
 
+  it("for lack of room only if no host that may take it has another objection", () => {
+    const full = { memoryMib: 1 };
+    expect(stuck(beside(full, full))).toMatchObject([{ lacksRoom: true }]);
+    expect(stuck(beside(full, { storageGone: [STORAGE] }))).toMatchObject([{ lacksRoom: false }]);
+  });
+
   it("when one host is dead and the other is drained", () => {
     const master = withRunningVm({}, { policy: { ...OPEN_POLICY, blocked: [1] } });
     expect(stuck(master)).toEqual([]);
     master.fence(3);
     master.advance([1, 2]);
     expect(stuck(master)).toEqual([
-      { vms: ["a"], why: expect.stringMatching(/node 1\b.*drained.*node 3\b.*available/) },
+      { vms: ["a"], why: expect.stringMatching(/node 1\b.*drained.*node 3\b.*available/), lacksRoom: false },
     ]);
   });
 

@@ -3,6 +3,7 @@ import { CLOCK_RATE_ERROR } from "@quorate/contracts";
 import { timingOf } from "@quorate/corosync-conf";
 import type { JournalRow } from "@quorate/journal-file";
 import { z } from "zod";
+import { linkStateOf } from "./incidents/facts.ts";
 import { queryJournal } from "./journal-source.ts";
 
 const WEEK_MS = 7 * 86_400_000;
@@ -66,7 +67,7 @@ export function isNetworkLapse({ cause }: { cause: string }): boolean {
 }
 
 export function lapsesIn(all: readonly Row[]): LeaseLapses["lapses"] {
-  const rows = all.filter(({ code, message }) => code !== "CARRIER" || !message.endsWith("up."));
+  const rows = all.filter((row) => linkStateOf(row) !== "up");
   return rows.flatMap(({ code, wallMs, facts }, index) => {
     if (code !== "LEASE_REGAINED") return [];
     const [gapMs, tokenMs] = [Number(facts["gapMs"]), Number(facts["tokenMs"])];

@@ -45,8 +45,14 @@ it.each([
   ["node 4: no current copy of its disks; node 8: not enough vCPUs", 1],
   ["nodes 4, 8: excluded by its rule `hosts`", 0],
   ["the cluster has only one host", 0],
-])("reports a VM without another host only for lack of room: %s", (why, count) => {
+])("reads a lack of room from the text of a master of 1.1.0: %s", (why, count) => {
   expect(endedFailovers(cluster({}, { noOtherHost: [{ why, vms: ["web"] }] }))).toHaveLength(count);
+});
+
+it("takes a lack of room from the master's verdict, whatever its words", () => {
+  const reported = (why: string, lacksRoom: boolean) =>
+    endedFailovers(cluster({}, { noOtherHost: [{ why, lacksRoom, vms: ["web"] }] })).length;
+  expect([reported("node 4: full", true), reported("node 4: not enough links", false)]).toEqual([1, 0]);
 });
 
 it("gives the master's figures and remedy for a lack of memory", () => {

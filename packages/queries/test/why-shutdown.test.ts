@@ -24,7 +24,7 @@ const ORDER: JournalEntry = [
   S,
   "CLUSTER_SHUTDOWN",
   "The cluster is being shut down (root on a: quorate shutdown). This host is off within 240 s.",
-  atStep("ordered"),
+  { facts: { ...atStep("ordered").facts, by: "root", byHost: "a", command: "quorate shutdown" } },
 ];
 const CAUSE = "The cluster was shut down (root on a: quorate shutdown).";
 const stop = (atMs: number): JournalEntry[] => [

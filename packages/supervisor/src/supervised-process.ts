@@ -35,7 +35,7 @@ export interface ProcessObserver {
   started(name: string, process: ProcessIdentity, previous: number | null): void;
   adopted(name: string, process: ProcessIdentity): void;
   renewed(name: string, process: ProcessIdentity, previous: number): void;
-  ended(name: string, pid: number, how: string, restartInMs: number): void;
+  ended(name: string, pid: number, how: string, restartInMs: number, signal: string | null): void;
 }
 
 /** A process that has loaded its program and waits for its predecessor to exit. */
@@ -277,7 +277,7 @@ export class SupervisedProcess {
     this.#startedMs = performance.now();
     const exited = (code: number | null, signal: string | null) => {
       if (this.#child === child && !this.#isReplacing)
-        this.#ended(signal === null ? `exit ${code}` : `killed by ${signal}`);
+        this.#ended(signal === null ? `exit ${code}` : `killed by ${signal}`, { signal });
     };
     child.once("error", (error) => {
       if (child.pid === undefined) this.#ended(error.message);
@@ -300,7 +300,8 @@ export class SupervisedProcess {
     writePidFile(this.#pidFile, identity);
   }
 
-  #ended(how: string): void {
+  /** `exit` is missing if the process could not be started, or was not a child of this one. */
+  #ended(how: string, exit?: { readonly signal: string | null }): void {
     const pid = this.#current?.pid ?? 0;
     this.#previous = this.#current ?? { pid, startTime: "0" };
     this.#current = null;
@@ -312,12 +313,13 @@ export class SupervisedProcess {
     if (performance.now() - this.#startedMs > SETTLED_MS) this.#failures = 0;
     const delayMs = RESTART_DELAYS_MS[Math.min(this.#failures, RESTART_DELAYS_MS.length - 1)] ?? 0;
     this.#failures += 1;
-    const lastMessage = how.startsWith("exit") ? exitMessage(this.logFile, this.#logFrom) : "";
+    const lastMessage = exit?.signal === null ? exitMessage(this.logFile, this.#logFrom) : "";
     this.#observer.ended(
       this.program.name,
       pid,
       lastMessage === "" ? how : `${how}: ${lastMessage}`,
       delayMs,
+      exit?.signal ?? null,
     );
     if (delayMs === 0) this.#spawn();
     else this.#timer = setTimeout(() => this.#spawn(), delayMs);

@@ -112,13 +112,12 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
           const facts = { process: name };
           events.publish("node", "process_renewed", { old: previous, new: pid, reason, facts });
         },
-        ended(name, pid, how, restartInMs) {
+        ended(name, pid, how, restartInMs, signal) {
           ends.set(name, how.split(":", 1)[0] ?? how);
           logger.warn({ process: name, pid, restartInMs }, `${name} ended: ${how}`);
           const message = `${name} (pid ${pid}) ended: ${how}.`;
-          decisions.record({
-            reason: { code: "process_exit", message, facts: { process: name, pid, how, restartInMs } },
-          });
+          const facts = { process: name, pid, how, restartInMs, ...(signal !== null && { signal }) };
+          decisions.record({ reason: { code: "process_exit", message, facts } });
           repairRunFiles(writeFiles, logger);
         },
       }),

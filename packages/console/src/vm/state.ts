@@ -51,7 +51,8 @@ export function healthOf(line: VmLine): { tone: Tone; text: string } | null {
 export function failoverOf(line: VmLine): { tone: Tone; text: string } {
   const text = relocatable(line);
   if (text === "unknown") return { tone: "unknown", text };
-  return { tone: text === "yes" || text.startsWith("by ") ? "good" : "warn", text };
+  const failsOver = text === "yes" || text === "by power device" || text === "by watchdog";
+  return { tone: failsOver ? "good" : "warn", text };
 }
 
 /** What is wrong or under way now, the most important first. */

@@ -40,11 +40,13 @@ export function issuerOf({ user, host, via, command }: Issuer): Issuer {
 export function issuedBy<Given extends ReceivedReason>(reason: Given, by: Issuer | null | undefined): Given {
   if (by == null) return reason;
   const { user, host, via, command } = by;
-  const where = via === undefined ? `on ${host}` : `by the ${via} of ${host}`;
-  const who = printable(`${user} ${where}: ${command}`).replaceAll(/[\n\t]/g, " ");
-  return {
-    ...reason,
-    message: reason.message.replace(/\.(?=\s|$)/, () => ` (${who}).`),
-    facts: { ...reason.facts, by: user, byHost: host, command, ...(via === undefined ? {} : { via }) },
-  };
+  const facts = { ...reason.facts, by: user, byHost: host, command, ...(via === undefined ? {} : { via }) };
+  return { ...reason, message: reason.message.replace(/\.(?=\s|$)/, () => `${issuerNote(facts)}.`), facts };
+}
+
+/** The issuer in a reason's facts, as ` (anna on h1: quorate shutdown)`. It is empty if they name none. */
+export function issuerNote({ by, byHost, command, via }: NonNullable<ReceivedReason["facts"]>): string {
+  if (command === undefined) return "";
+  const where = via === undefined ? `on ${byHost}` : `by the ${via} of ${byHost}`;
+  return ` (${printable(`${by} ${where}: ${command}`).replaceAll(/[\n\t]/g, " ")})`;
 }

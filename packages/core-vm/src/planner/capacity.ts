@@ -28,12 +28,22 @@ export type RuleCost = readonly [strict: number, softApart: number, prefer: numb
 
 const NO_COST: RuleCost = [0, 0, 0, 0];
 
+/** Why a host does not take a VM. With `excluded` it is not meant to, so its room does not matter. */
+export interface Objection {
+  readonly kind: "no-room" | "excluded" | "other";
+  readonly text: string;
+}
+
 /** `CapacityModel` adds the figures only for people, because a search meets this objection very often. */
-const NO_MEMORY = "not enough memory";
+const NO_MEMORY: Objection = { kind: "no-room", text: "not enough memory" };
+
+export function otherObjection(text: string): Objection {
+  return { kind: "other", text };
+}
 
 /** Why no host takes a VM. */
 export interface Refusal {
-  readonly objections: ReadonlyMap<NodeId, string>;
+  readonly objections: ReadonlyMap<NodeId, Objection>;
   /** Set if a host lacks only memory. */
   readonly remedy: string | undefined;
 }
@@ -242,50 +252,50 @@ export class CapacityModel {
     const load = this.#loads.get(node);
     if (load === undefined) return "not available";
     const objection = this.#objection(vm, load);
-    if (objection !== NO_MEMORY) return objection;
+    if (objection !== NO_MEMORY) return objection?.text ?? null;
     const { objections, remedy } = this.#refusal(vm, [load]);
-    return `${objections.get(node)}. ${remedy}`;
+    return `${objections.get(node)?.text}. ${remedy}`;
   }
 
-  #objection(vm: PlanVm, load: Load): string | null {
+  #objection(vm: PlanVm, load: Load): Objection | null {
     this.work += 1;
     const { node } = load.node;
     const { policy } = this;
-    if (isOutsideHosts(policy, vm.vm, node)) return "excluded by its rule `hosts`";
-    if (vm.only !== null && !vm.only.includes(node)) return "not allowed there";
-    if (policy.blocked.includes(node)) return "drained";
-    if (load.node.memoryMib === 0) return "its libvirt has not answered";
+    if (isOutsideHosts(policy, vm.vm, node)) return { kind: "excluded", text: "excluded by its rule `hosts`" };
+    if (vm.only !== null && !vm.only.includes(node)) return otherObjection("not allowed there");
+    if (policy.blocked.includes(node)) return otherObjection("drained");
+    if (load.node.memoryMib === 0) return otherObjection("its libvirt has not answered");
     const lack = lackAt(vm, node);
-    if (lack !== undefined) return `lacks ${lack}`;
+    if (lack !== undefined) return otherObjection(`lacks ${lack}`);
     const pool = exhaustedPool(vm, load);
-    if (pool !== undefined) return `not enough ${pool}`;
+    if (pool !== undefined) return { kind: "no-room", text: `not enough ${pool}` };
     if (policy.maximumPerNode !== null && load.count >= policy.maximumPerNode)
-      return "has its maximum number of VMs";
+      return otherObjection("has its maximum number of VMs");
     const limitsVcpus = policy.vcpusOnlyRank !== true && !hasRunOn(vm, load.node);
     if (limitsVcpus && (load.vcpus + vm.vcpus) * 100 > load.node.vcpus * policy.vcpuPercent)
-      return "not enough vCPUs";
+      return { kind: "no-room", text: "not enough vCPUs" };
     // Memory comes last, so that its remedy is offered only where nothing else is in the way.
     return (
       this.#groupObjection(vm, node) ?? (hasMemoryFor(vm, load, policy.memoryPercent) ? null : NO_MEMORY)
     );
   }
 
-  #groupObjection(vm: PlanVm, node: NodeId): string | null {
+  #groupObjection(vm: PlanVm, node: NodeId): Objection | null {
     const membership = this.#memberships.get(vm.vm);
     if (membership === undefined || vm.ignoresGroupsOn === node) return null;
-    if (this.#membersOff(vm.vm, node, membership.together) > 0) return "must run with its group";
-    return this.#membersOn(vm.vm, node, membership.apart) > 0 ? "must be kept apart" : null;
+    if (this.#membersOff(vm.vm, node, membership.together) > 0) return otherObjection("must run with its group");
+    return this.#membersOn(vm.vm, node, membership.apart) > 0 ? otherObjection("must be kept apart") : null;
   }
 
   #refusal(vm: PlanVm, loads: readonly Load[]): Refusal {
-    const objections = new Map<NodeId, string>();
+    const objections = new Map<NodeId, Objection>();
     const short: Load[] = [];
     for (const load of loads) {
-      const objection = this.#objection(vm, load) ?? "fits";
+      const objection = this.#objection(vm, load) ?? otherObjection("fits");
       if (objection === NO_MEMORY) short.push(load);
       const figures =
         objection === NO_MEMORY ? ` (${memoryFigures(vm, load, this.policy.memoryPercent)})` : "";
-      objections.set(load.node.node, objection + figures);
+      objections.set(load.node.node, { ...objection, text: objection.text + figures });
     }
     return { objections, remedy: short.length === 0 ? undefined : memoryRemedy(vm, short) };
   }
@@ -298,7 +308,7 @@ export class CapacityModel {
 
   whyNot(vm: PlanVm): Reason {
     const { objections, remedy } = this.#refusal(vm, this.#living());
-    const hosts = [...objections].map(([node, objection]) => `node ${node}: ${objection}`);
+    const hosts = [...objections].map(([node, { text }]) => `node ${node}: ${text}`);
     // A move to a named host considers only that one.
     const where = hosts.length === 1 ? "does not fit on" : "fits on no host:";
     const why =

@@ -2,6 +2,7 @@
 import type { NodeId, VmId, VmRecord } from "@quorate/contracts";
 import { lacksCopy } from "../master/disk-copies.ts";
 import { candidateNodes, fixedVms, lacksStorage, lacksWatchdog, planVmOf } from "../master/place.ts";
+import { type Objection, otherObjection } from "./capacity.ts";
 import { objectionsWithoutOwnHost, type PlanNode, type PlanVm } from "./planner.ts";
 import type { RelocatorContext } from "../master/state.ts";
 import { managedVms } from "../master/queries.ts";
@@ -18,7 +19,7 @@ type Managed = ReturnType<typeof managedVms>[number];
 export function vmsWithoutOtherHost(
   context: RelocatorContext,
   vms: VmSelection,
-): { why: string; remedy?: string; vms: VmId[] }[] {
+): { why: string; lacksRoom: boolean; remedy?: string; vms: VmId[] }[] {
   const selected = managedAmong(context, vms).filter(isChecked);
   if (selected.length === 0) return [];
   const [candidates, fixed] = [candidateNodes(context), fixedVms(context, [])];
@@ -44,13 +45,13 @@ export function vmsWithoutOtherHost(
   const doubtful = refusedBy(emptiest(context, candidates, fixed), selected);
   const found = (doubtful.length === 0 ? [] : refusedBy(candidates, doubtful)).map((each) => ({
     vm: each.entry.vm,
-    why: whyText(context, hostOf(each), each.newest.record, each.objections),
+    ...summaryOf(context, hostOf(each), each.newest.record, each.objections),
     remedy: each.remedy,
   }));
   return [...Map.groupBy(found, ({ why }) => why)].map(([why, group]) => {
-    // The remedy follows from the figures in `why`.
-    const remedy = group[0]?.remedy;
-    return { why, ...(remedy !== undefined && { remedy }), vms: group.map(({ vm }) => vm) };
+    // VMs with the same `why` have the same objections and figures.
+    const { remedy, lacksRoom = false } = group[0] ?? {};
+    return { why, lacksRoom, ...(remedy !== undefined && { remedy }), vms: group.map(({ vm }) => vm) };
   });
 }
 
@@ -79,21 +80,24 @@ function emptiest(
 }
 
 /** Formats the objections, for example `nodes 2, 4: not enough vCPUs; node 8: drained`. */
-function whyText(
+function summaryOf(
   context: RelocatorContext,
   host: NodeId,
   record: VmRecord,
-  objections: ReadonlyMap<NodeId, string>,
-): string {
-  const objectionAt = (node: NodeId) => {
-    if (!objections.has(node)) return "not available";
-    if (lacksCopy(context, node, record)) return "no current copy of its disks";
-    if (lacksStorage(context, node, record)) return "no access to its storage";
-    return lacksWatchdog(context, node, record) ? "no watchdog for it" : objections.get(node);
+  objections: ReadonlyMap<NodeId, Objection>,
+): { why: string; lacksRoom: boolean } {
+  const objectionAt = (node: NodeId): Objection => {
+    const planned = objections.get(node);
+    if (planned === undefined) return otherObjection("not available");
+    if (lacksCopy(context, node, record)) return { kind: "excluded", text: "no current copy of its disks" };
+    if (lacksStorage(context, node, record)) return otherObjection("no access to its storage");
+    return lacksWatchdog(context, node, record) ? otherObjection("no watchdog for it") : planned;
   };
   const others = context.nodes.filter((node) => node !== host);
-  if (others.length === 0) return "the cluster has only one host";
-  return [...Map.groupBy(others, objectionAt)]
+  if (others.length === 0) return { why: "the cluster has only one host", lacksRoom: false };
+  const kinds = new Set(others.map((node) => objectionAt(node).kind));
+  const why = [...Map.groupBy(others, (node) => objectionAt(node).text)]
     .map(([objection, nodes]) => `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(", ")}: ${objection}`)
     .join("; ");
+  return { why, lacksRoom: kinds.has("no-room") && !kinds.has("other") };
 }

@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { denialHint, installHint, libvirtDaemon } from "../tools/distribution.ts";
-import { runTool, toolFailed } from "../tools/run-tool.ts";
+import { runTool, toolFailed, ToolTimeout } from "../tools/run-tool.ts";
 
 /** virsh's own messages, always in English, which show that its connection to libvirtd broke during the commands. */
 const CONNECTION_LOST = /Disconnected from|Failed to reconnect|Reconnected to the hypervisor/;
@@ -133,7 +133,7 @@ export async function virsh(
       ...(outputLimitBytes === undefined ? {} : { outputLimitBytes }),
     });
   } catch (error) {
-    if (error instanceof QuorateError && /did not end within/.test(error.message))
+    if (error instanceof ToolTimeout)
       throw unanswered(what, timeoutMs, error);
     throw error;
   }

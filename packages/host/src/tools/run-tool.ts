@@ -91,6 +91,14 @@ export function toolMissing(tool: string, cause?: unknown): QuorateError {
   return new QuorateError("TOOL_MISSING", `The tool "${tool}" is not installed.`, hint, { cause });
 }
 
+/** The TOOL_FAILED of a tool that was killed because it took too long. */
+export class ToolTimeout extends QuorateError {
+  constructor(tool: string, timeoutMs: number) {
+    const { code, message, hint } = toolFailed(tool, `did not end within ${timeoutMs} ms and was killed`);
+    super(code, message, hint);
+  }
+}
+
 /** Turns a tool's error message into a QuorateError with a code and a remedy. */
 export function toolFailed(tool: string, message: string): QuorateError {
   const text = message.trim().slice(0, 2_000);
@@ -160,7 +168,7 @@ function runNow(
     const abort = (): void => end(toolFailed(tool, "was interrupted"));
     options.signal?.addEventListener("abort", abort);
     const timer = setTimeout(
-      () => end(toolFailed(tool, `did not end within ${timeoutMs} ms and was killed`)),
+      () => end(new ToolTimeout(tool, timeoutMs)),
       timeoutMs,
     );
     const tooMuch = (): void => end(toolFailed(tool, `printed more than ${limit} bytes and was killed`));

@@ -13,24 +13,28 @@ export function notesText(findings: readonly Finding[]): string {
     .join("");
 }
 
-const NOTHING_DONE = "Nothing was done.";
+class Refusal extends QuorateError {
+  readonly causes: string;
+
+  constructor(fatal: readonly Finding[]) {
+    const causes = fatal.map(findingSentence).join("\n");
+    const remedies = [...new Set(fatal.map(({ remedy }) => remedy))].join("\n");
+    super(fatal[0]?.code ?? "USAGE", `Nothing was done. ${causes}`, remedies);
+    this.causes = causes;
+  }
+}
 
 /** Builds the error that refuses a command, from the fatal findings. */
 export function refusalError(findings: readonly Finding[]): QuorateError {
-  const fatal = findings.filter(({ isFatal }) => isFatal);
-  return new QuorateError(
-    fatal[0]?.code ?? "USAGE",
-    `${NOTHING_DONE} ${fatal.map(findingSentence).join("\n")}`,
-    [...new Set(fatal.map(({ remedy }) => remedy))].join("\n"),
-  );
+  return new Refusal(findings.filter(({ isFatal }) => isFatal));
 }
 
 /** Corrects a refusal that comes after the command's first steps, because a host has changed meanwhile. */
 export function refusedHalfway(error: unknown): unknown {
-  if (!(error instanceof QuorateError) || !error.message.startsWith(NOTHING_DONE)) return error;
+  if (!(error instanceof Refusal)) return error;
   const stopped = "The command stopped halfway, and the steps so far stay done.";
   const hint = `${error.hint}\nThen run the same command again: it continues from there.`;
-  return new QuorateError(codeAfterChanges(error), stopped + error.message.slice(NOTHING_DONE.length), hint);
+  return new QuorateError(codeAfterChanges(error), `${stopped} ${error.causes}`, hint);
 }
 
 /** Reports what was found after the command's first change. Throws QuorateError for a fatal finding. */

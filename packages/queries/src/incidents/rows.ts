@@ -1,6 +1,7 @@
 /** What a decision means for an incident. These are the only lists of codes that say so. */
 import type { Decision, NodeId, ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
+import { linkStateOf } from "./facts.ts";
 
 function codes(...listed: ReasonCode[]): ReadonlySet<string> {
   return new Set(listed);
@@ -121,7 +122,7 @@ export function beginningOf(row: JournalRow): Beginning {
   if (event === "config.config_proposed" && code.startsWith("operator_")) return "command";
   if (event === "quorum.handover_started" || code === "MOVE_ORDERED" || code === "HOST_LEAVING")
     return "handover";
-  if (event === "failover.problem_gone" || (code === "CARRIER" && row.message.endsWith("up.")))
+  if (event === "failover.problem_gone" || linkStateOf(row) === "up")
     return "routine";
   return FAULTS.has(code) ? "fault" : SYMPTOMS.has(code) ? "symptom" : "routine";
 }

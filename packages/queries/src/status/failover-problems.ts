@@ -10,18 +10,14 @@ interface Cause {
   readonly isEdit?: boolean;
 }
 
-/** What another problem names, such as a missing bridge or second copy, is not listed again. */
-const CAUSES: readonly ((line: VmLine) => Cause | null)[] = [localSnapshot, unfencedDevice, noRoom];
-
-/** The master sends its objections only as text. Any other one passes, is intended, or is a problem of its own. */
-const LACK_OF_ROOM = /: not enough /;
-/** Such a host is not meant to take the VM, so its room does not matter. */
-const NO_TARGET = /: (excluded by its rule `hosts`|no current copy of its disks)$/;
+/** A cause that another problem reports, such as a missing bridge or second copy, is not listed again. */
+const CAUSES: readonly ((line: VmLine, knowledge: VmKnowledge) => Cause | null)[] = [localSnapshot, unfencedDevice, noRoom];
 
 export function endedFailovers(knowledge: VmKnowledge | null): Problem[] {
-  return (knowledge === null ? [] : linesOf(knowledge)).flatMap((line) => {
+  if (knowledge === null) return [];
+  return linesOf(knowledge).flatMap((line) => {
     const { vm, unprotected, blocked } = line;
-    const [cause] = unprotected || blocked !== null ? [] : CAUSES.flatMap((find) => find(line) ?? []);
+    const [cause] = unprotected || blocked !== null ? [] : CAUSES.flatMap((find) => find(line, knowledge) ?? []);
     if (cause === undefined) return [];
     const message = `${vm} would not fail over: ${cause.why}.`;
     return {
@@ -56,15 +52,23 @@ function unfencedDevice(line: VmLine): Cause | null {
   };
 }
 
-function noRoom(line: VmLine): Cause | null {
+/** Any other objection of a host is temporary, is intended, or is reported as a problem of its own. */
+function noRoom(line: VmLine, { master }: VmKnowledge): Cause | null {
   const { vm, wanted, noOtherHost, roomRemedy } = line;
   if (wanted !== "running" || relocatable(line) !== "no: no other host") return null;
-  const objections = noOtherHost?.split("; ").filter((each) => !NO_TARGET.test(each)) ?? [];
-  if (objections.length === 0 || !objections.every((each) => LACK_OF_ROOM.test(each))) return null;
+  const group = master?.noOtherHost?.find(({ vms }) => vms.includes(vm));
+  if (group === undefined || !(group.lacksRoom ?? lacksRoomByText(group.why))) return null;
   return {
     why: `no other host has room for it (${noOtherHost})`,
     remedy: `${roomRemedy ?? "Make room on another host, or give the VM less memory or fewer CPUs"}. See: quorate vm show ${quotedForShell(vm)}`,
   };
+}
+
+/** A master of 1.1.0 sends its objections only as text, in these words. */
+function lacksRoomByText(why: string): boolean {
+  const excluded = /: (excluded by its rule `hosts`|no current copy of its disks)$/;
+  const objections = why.split("; ").filter((each) => !excluded.test(each));
+  return objections.length > 0 && objections.every((each) => each.includes(": not enough "));
 }
 
 type Host = Pick<Status["nodes"][number], "id" | "state" | "drainedUntil">;

@@ -103,7 +103,7 @@ function spaceNotes(storages: readonly StorageLine[], hosts: HostNames): string[
   return [...new Set(notes)];
 }
 
-/** The sentences below the table: what fails, what is unknown and why, and what cannot fail over by itself. */
+/** The sentences below the table: what fails, and what is unknown and why. */
 export function storageNotes(list: StorageList, hosts: HostNames): string[] {
   const { storages, silentHosts, unreadVms } = list;
   const unexplained = (line: StorageLine) =>
@@ -122,9 +122,6 @@ export function storageNotes(list: StorageList, hosts: HostNames): string[] {
     ...(unreadVms.length === 0
       ? []
       : [`The storage of ${someOf(unreadVms)} is not known yet: a definition has not been read.`]),
-    ...(storages.some(({ fencing }) => fencing === "proof")
-      ? ['"needs proof": a failover waits for proof that the old host is off. See why: quorate vm list']
-      : []),
   ];
 }
 

@@ -363,7 +363,7 @@ const COLUMNS: readonly { title: string; of: (line: VmLine, hosts: HostNames) =>
 ];
 
 /** Returns the RELOCATABLE column, which shows before any failure whether the VM could fail over. */
-export function relocatable(line: VmLine): string {
+export function relocatable(line: VmLine) {
   const { storage, snapshot, obstacles, hasDevice, watchdogS } = line;
   if (line.unprotected) return "no: unprotected";
   if (line.diskInUse === true) return "no: disk in use";
@@ -371,7 +371,7 @@ export function relocatable(line: VmLine): string {
   if (storage === "local") return "no: local disk";
   if (typeof line.noOtherHost === "string" && lacksCopyElsewhere(line)) return "no: no second copy";
   const [lack] = lackedEverywhere(line);
-  if (lack !== undefined) return `no: ${lack.kind} missing`;
+  if (lack !== undefined) return `no: ${lack.kind} missing` as const;
   if (typeof line.noOtherHost === "string") return "no: no other host";
   if (obstacles.length === 0 && line.unconfined === true) return "not confined";
   if (obstacles.length === 0)

@@ -1,6 +1,8 @@
 /** Describes a decision in the past tense. Its own message is in the present tense, and may no longer be true. */
 import type { ReasonCode } from "@quorate/contracts";
+import { issuerNote } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
+import { migrationPurposeOf } from "../incidents/facts.ts";
 import { isStart, isStopOrLeave, peerOf, textFact } from "../incidents/rows.ts";
 import { withoutStop } from "./phrases.ts";
 import { CAUSE_US, isFirstOfBoot, isSameBoot, masterBefore, roleAfter } from "./rows.ts";
@@ -97,9 +99,11 @@ function vmEventText(row: JournalRow): string | null {
   if (row.code === "DISKS_ALONE")
     return `${vm} was left with only one current copy of its disks, on node ${row.node}`;
   if (row.code === "COPY_FAILED") return `the copy of ${vm} on node ${row.node} failed, or its disk was full`;
-  // Only the message says who or what asked for the migration.
-  const route = row.code === "VM_MOVING" ? / live-migrated( from .*)\.$/.exec(row.message)?.[1] : undefined;
-  if (route !== undefined) return `${vm} began a live migration${route}`;
+  const { from, to } = row.facts;
+  if (row.code === "VM_MOVING" && from !== undefined) {
+    const purpose = migrationPurposeOf(row);
+    return `${vm} began a live migration from node ${from} to node ${to}${purpose === null ? "" : `, ${purpose}`}${issuerNote(row.facts)}`;
+  }
   const wait = vmWaitText(row);
   return wait === null ? null : `${vm} ${wait}`;
 }

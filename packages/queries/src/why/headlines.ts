@@ -1,5 +1,6 @@
 import { decisionRule, type NodeId, type ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
+import { linkStateOf } from "../incidents/facts.ts";
 import { durationUs, vmFailureOf } from "../incidents/rows.ts";
 import { isSameBoot, leaderAfter, roleAfter } from "./rows.ts";
 
@@ -116,7 +117,7 @@ function severityOf(row: JournalRow, isCatchingUp: boolean): number {
       // VM_ENDED has no rank of its own, because it also stands for a guest that was shut down.
       if (vmFailureOf(row) !== null) return Math.max(ofCode, INCIDENT_FROM);
       // A link that comes back up is the end of a problem.
-      if (row.code === "CARRIER" && row.message.endsWith("up.")) return 30;
+      if (linkStateOf(row) === "up") return 30;
       return ofCode;
     default:
       return Math.max(BY_EVENT[row.event] ?? 0, ofCode);

@@ -1,5 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
+import { linkStateOf, signalOf } from "../incidents/facts.ts";
 import { durationUs, isStopOrLeave, numberFact, textFact } from "../incidents/rows.ts";
 import { type Cause, lower } from "./cause.ts";
 import { clock, duration, list } from "./phrases.ts";
@@ -61,8 +62,7 @@ function isBackBefore(
 ): boolean {
   const lostAtMs = lost[0]?.wallMs ?? headline.wallMs;
   return near.some(
-    ({ code, message, wallMs }) =>
-      code === "CARRIER" && message.endsWith("up.") && wallMs > lostAtMs && wallMs < headline.wallMs,
+    (row) => linkStateOf(row) === "up" && row.wallMs > lostAtMs && row.wallMs < headline.wallMs,
   );
 }
 
@@ -115,13 +115,10 @@ function pressureText(row: JournalRow): string {
 
 export function carrier(near: readonly JournalRow[]): Cause | null {
   const row = near.find(
-    ({ code, message }) =>
-      code === "NO_CARRIER" ||
-      code === "INTERFACE_MISSING" ||
-      (code === "CARRIER" && !message.endsWith("up.")),
+    (each) => each.code === "NO_CARRIER" || each.code === "INTERFACE_MISSING" || (linkStateOf(each) ?? "up") !== "up",
   );
   if (row !== undefined) {
-    const isMissing = row.code === "INTERFACE_MISSING" || row.message.endsWith("missing.");
+    const isMissing = row.code === "INTERFACE_MISSING" || linkStateOf(row) === "missing";
     return {
       kind: "no-carrier",
       phrase: `at ${clock(row.wallMs)} this node reported: ${lower(row.message)} (${isMissing ? "check CloudIpDev" : "cable or switch port"})`,
@@ -191,9 +188,10 @@ export function killed(near: readonly JournalRow[]): Cause | null {
   }
   const names = [...new Set(rows.map((row) => textFact(row, "process") ?? "?"))];
   const how = textFact(first, "how") ?? "ended";
+  const signal = signalOf(first);
   const verb = names.length > 1 ? "were" : "was";
-  const what = how.startsWith("killed by")
-    ? `${verb} ${how}`
+  const what = signal !== null
+    ? `${verb} killed by ${signal}`
     : how === "ended"
       ? "exited"
       : `exited (${how})`;

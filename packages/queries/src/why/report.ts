@@ -1,5 +1,5 @@
 /** Explains a chosen incident. `quorate why` and `quorate incident` both say what this returns. */
-import { nodesText } from "@quorate/contracts";
+import { issuerNote, nodesText } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { blackoutText, isSimultaneous, vmNames } from "../incidents/blackout-text.ts";
 import type { Blackout } from "../incidents/blackouts.ts";
@@ -103,9 +103,8 @@ function shutdownReport(
   dating: Dating,
 ): Report {
   const { first: order, rows } = incident;
-  const issuer = / \(.*\)(?=\.)/.exec(order.message)?.[0] ?? "";
   const start = rows.find(isStart);
-  const phrase = `the cluster was ${start === undefined ? "told to " : ""}shut down${issuer}`;
+  const phrase = `the cluster was ${start === undefined ? "told to " : ""}shut down${issuerNote(order.facts)}`;
   const back = start === undefined ? [] : rows.slice(rows.indexOf(start));
   const election = back.find(isElection);
   const at = ({ wallMs }: JournalRow) =>

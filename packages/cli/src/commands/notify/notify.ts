@@ -2,9 +2,10 @@
 import { hostname } from "node:os";
 import { EXIT_CODES, HostNames, printable, QuorateError } from "@quorate/contracts";
 import { readNotifyFile, send, testNotification } from "@quorate/notify";
-import { findMembers, type HostShell, saveNotifyFileScript, scriptError } from "@quorate/provision";
+import { findMembers, type HostShell, readJson, saveNotifyFileScript, scriptError } from "@quorate/provision";
 import { type NodeDirs, runningConfiguration } from "@quorate/queries";
 import { DEFAULT_CONFIG_FILE, DEFAULT_RUN_DIR, notifyFilePath, readNodeFile } from "@quorate/runtime";
+import { z } from "zod";
 import type { CommandResult, Output } from "../../output.ts";
 import { withSession } from "../../ssh-session.ts";
 
@@ -73,6 +74,11 @@ export async function copyNotifyFile(
   });
 }
 
+const TestAnswerSchema = z.object({
+  receivers: z.array(z.object({ receiver: z.string(), problem: z.string().nullable() })).optional(),
+  error: z.object({ message: z.string() }).optional(),
+});
+
 async function copyTo(
   shell: HostShell,
   content: Buffer,
@@ -82,9 +88,10 @@ async function copyTo(
   if (saved.code !== 0)
     return { changed: false, problem: scriptError(shell.name, "save the file", saved).message };
   const changed = saved.stdout.includes("notify-file-changed");
-  const tested = isTested ? await shell.run("quorate notify test") : null;
+  const tested = isTested ? await shell.run("quorate notify test --json") : null;
   if (tested === null || tested.code === 0) return { changed, problem: null };
-  const failures = tested.stdout.split("\n").filter((line) => line.includes("FAILED"));
-  const why = failures.join("; ") || tested.stderr.trim().split("\n", 1).join("");
+  const { receivers = [], error } = readJson(TestAnswerSchema, tested.stdout) ?? {};
+  const failures = receivers.flatMap(({ receiver, problem }) => (problem === null ? [] : `${receiver}: FAILED: ${problem}`));
+  const why = failures.join("; ") || error?.message || tested.stderr.trim().split("\n", 1).join("");
   return { changed, problem: `${shell.name}: has the file, but its test failed. ${why}` };
 }

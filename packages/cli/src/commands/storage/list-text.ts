@@ -14,10 +14,12 @@ const GAP = "  ";
 /** The column of VMs has room for at least "2000 VMs" and a name or two. */
 const VMS_WIDTH_MINIMUM = 18;
 const TITLES = ["STORAGE", "KIND", "FENCING", "REACHED BY"];
+const PROOF_NOTE = `"${FENCING_TEXTS.proof}": a failover waits for proof that the old host is off. See why: quorate vm list`;
 
 /** Formats the table for 100 columns. A name that is too long for its column gets a line of its own, as in `df`. */
 export function storageListText(list: StorageList, hosts: HostNames, isVerbose: boolean): string {
-  const notes = storageNotes(list, hosts).flatMap((note) =>
+  const legend = list.storages.some(({ fencing }) => fencing === "proof") ? [PROOF_NOTE] : [];
+  const notes = [...storageNotes(list, hosts), ...legend].flatMap((note) =>
     wrap(printable(note), WIDTH - GAP.length).map((line, index) => (index === 0 ? line : GAP + line)),
   );
   if (list.storages.length === 0)

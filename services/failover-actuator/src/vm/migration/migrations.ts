@@ -17,7 +17,7 @@ import type { Definitions } from "../inventory/definitions.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
 import { MigrationNotes } from "./notes.ts";
 import { type Processors, runsWith } from "./processors.ts";
-import { newMigrationRelay } from "./relay.ts";
+import { newMigrationRelay, type RelayFailure } from "./relay.ts";
 import type { MigrationTunnels } from "./tunnel.ts";
 
 export interface MigrationsOptions {
@@ -153,7 +153,7 @@ export class Migrations {
         },
       });
     } catch (error) {
-      throw withRelayFailure(error, relay?.failure() ?? "");
+      throw withRelayFailure(error, relay?.failure());
     } finally {
       ended.abort();
       await tunnel.close();
@@ -177,10 +177,10 @@ export class Migrations {
 }
 
 /** libvirt only sees that its connection on loopback has broken, not that the relay could not make its own. */
-function withRelayFailure(error: unknown, failure: string): unknown {
-  if (!(error instanceof QuorateError) || !/^(connect|no answer) /.test(failure)) return error;
+function withRelayFailure(error: unknown, failure: RelayFailure | undefined): unknown {
+  if (!(error instanceof QuorateError) || failure?.isUnreachable !== true) return error;
   const hint = `Open TCP ${MIGRATION_PORTS.first} to ${MIGRATION_PORTS.last} between the hosts. See: quorate check`;
-  return new QuorateError(error.code, `The guest's memory could not be sent: ${failure}.`, hint, {
+  return new QuorateError(error.code, `The guest's memory could not be sent: ${failure.message}.`, hint, {
     cause: error,
   });
 }

@@ -10,7 +10,7 @@ import { createInterface } from "node:readline";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { awaitForwarding } from "@quorate/host/held-ports";
 import { dropPrivileges } from "@quorate/runtime/drop-privileges";
-import type { RelayOrder } from "./relay.ts";
+import type { RelayFailure, RelayOrder } from "./relay.ts";
 
 const TLS = {
   minVersion: "TLSv1.3",
@@ -20,8 +20,9 @@ const TLS = {
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 const MAX_STRANGERS = 256;
 
-function fail(error: Error): never {
-  process.stderr.write(`${error.message}\n`);
+function fail(error: NodeJS.ErrnoException): never {
+  const failure: RelayFailure = { message: error.message, isUnreachable: error.syscall === "connect" };
+  process.stderr.write(`${JSON.stringify(failure)}\n`);
   process.exit(1);
 }
 
@@ -102,7 +103,7 @@ async function send(order: RelayOrder): Promise<number> {
       // This is only asked of a server that shows a certificate instead of the key.
       checkServerIdentity: () => new Error("the target does not have the key"),
     });
-    const silence = new Error(`no answer from ${order.address} on TCP ${port}`);
+    const silence = Object.assign(new Error(`no answer from ${order.address} on TCP ${port}`), { syscall: "connect" });
     const timer = setTimeout(fail, HANDSHAKE_TIMEOUT_MS, silence);
     local.on("error", fail);
     remote.on("error", fail).once("secureConnect", () => {

@@ -20,12 +20,19 @@ export interface RelayOrder extends MigrationRelay {
   readonly vmNumber?: number | undefined;
 }
 
+/** What a relay prints when it gives up. */
+export interface RelayFailure {
+  readonly message: string;
+  /** It could not make its connection. */
+  readonly isUnreachable: boolean;
+}
+
 export interface Relay {
   readonly port: number;
   /** The owner of its sockets. */
   readonly user: number;
-  /** Why the relay has ended by itself, or an empty string. */
-  failure(): string;
+  /** Why the relay has ended by itself. The message is empty if it has not. */
+  failure(): RelayFailure;
   close(): void;
 }
 
@@ -52,6 +59,15 @@ export function startSourceRelay(relay: MigrationRelay, port: number, account?: 
   return start({ ...relay, role: "source", ports: only(port), users: [ownUser()], account });
 }
 
+function readFailure(printed: string): RelayFailure {
+  try {
+    return JSON.parse(printed) as RelayFailure;
+  } catch {
+    // Node prints a crash as plain text.
+    return { message: printed.trim(), isUnreachable: false };
+  }
+}
+
 function start(order: RelayOrder): Promise<Relay> {
   const source = join(import.meta.dirname, "relay-main.ts");
   const file = existsSync(source) ? source : join(import.meta.dirname, "migration-relay.js");
@@ -63,7 +79,7 @@ function start(order: RelayOrder): Promise<Relay> {
   let said = "";
   child.stderr.setEncoding("utf8").on("data", (text: string) => (said += text));
   child.stdin.on("error", () => {}).write(`${JSON.stringify(order)}\n`);
-  const failure = () => said.trim();
+  const failure = () => readFailure(said);
   const user = order.account?.uid ?? ownUser().first;
   return new Promise((resolve, reject) => {
     const refuse = (cause: string) => {
@@ -76,7 +92,7 @@ function start(order: RelayOrder): Promise<Relay> {
         ),
       );
     };
-    child.on("error", ({ message }) => refuse(message)).on("close", () => refuse(failure()));
+    child.on("error", ({ message }) => refuse(message)).on("close", () => refuse(failure().message));
     child.stdout.once("data", (line) =>
       resolve({ port: Number(String(line)), user, failure, close: () => child.kill("SIGKILL") }),
     );
