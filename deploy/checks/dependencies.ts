@@ -32,6 +32,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
       "contracts",
       "corosync-conf",
       "core-maintenance",
+      "host",
       "journal-file",
       "maintenance",
       "notify",
@@ -42,7 +43,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
       "supervisor",
     ),
     ...cores,
-    ...["commander", "@bomb.sh/tab", "zod"],
+    ...["commander", "@bomb.sh/tab", "html-encoding-sniffer", "zod"],
   ],
   "packages/console": [...own("contracts", "journal-file", "queries"), "preact", "@preact/", "@novnc/novnc"],
   "packages/console-server": [

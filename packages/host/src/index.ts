@@ -34,7 +34,7 @@ export type {
   VmDisk,
 } from "./hypervisor/hypervisor.ts";
 export type { StorageEndpoint, StorageNetwork } from "./storage/endpoints.ts";
-export { uuidOf } from "./definition/read-definition.ts";
+export { uuidOf } from "./definition/identity.ts";
 export { attribute, elementsIn, readXml } from "./definition/xml-elements.ts";
 export { namesProtocol } from "./storage/network-disks.ts";
 export { createRealHypervisor } from "./hypervisor/real-hypervisor.ts";

@@ -82,6 +82,9 @@ describe("a definition file", () => {
     const latin = (name: string) => Buffer.from(`<?xml version="1.0" encoding='${name}'?>${xml}`, "latin1");
     expect(read(latin("ISO-8859-1"))).toBe(`<?xml version="1.0"?>${xml}`);
     expect(() => read(latin("utf-8"))).toThrow("is not UTF-8");
-    expect(() => read(latin("klingon"))).toThrow("is not KLINGON");
+    expect(() => read(latin("klingon"))).toThrow("is not UTF-8");
+    // PowerShell converts the output of a program to UTF-16, and leaves the declaration as it was.
+    const converted = Buffer.from(`\ufeff<?xml version="1.0" encoding="UTF-8"?>${xml}`, "utf16le");
+    expect(read(converted)).toBe(`<?xml version="1.0"?>${xml}`);
   });
 });

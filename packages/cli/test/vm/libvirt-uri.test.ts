@@ -1,5 +1,5 @@
+import { uuidOf } from "@quorate/host/identity";
 import { expect, it } from "vitest";
-import { uuidIn } from "../../src/commands/vm/definition-file.ts";
 import { uriOverSsh } from "../../src/commands/vm/libvirt-uri.ts";
 
 it.each([
@@ -13,6 +13,6 @@ it.each([
 });
 
 it("a domain is named by its UUID as virsh needs it, never by one in a comment", () => {
-  const xml = "<!-- <uuid>0</uuid> --><uuid> 51554F524154450080000000000000AB </uuid>";
-  expect(uuidIn(xml)).toBe("51554f52-4154-4500-8000-0000000000ab");
+  const xml = "<domain><!-- <uuid>0</uuid> --><uuid> 51554F524154450080000000000000AB </uuid></domain>";
+  expect(uuidOf(xml)).toBe("51554f52-4154-4500-8000-0000000000ab");
 });

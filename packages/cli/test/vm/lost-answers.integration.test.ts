@@ -4,12 +4,12 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { revisionDigest } from "@quorate/corosync-conf";
+import { nameOf } from "@quorate/host/identity";
 import { known, record, report } from "@quorate/queries/test/vm-fixture";
 import type { Bus } from "@quorate/runtime";
 import { CLUSTER_CONF, mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { writeBackup } from "../../src/commands/backup/backup-file.ts";
-import { vmNameIn } from "../../src/commands/vm/replacement-warning.ts";
 import { runProgram } from "../run-program.ts";
 import { quorum } from "../status-fixture.ts";
 import { LocalBus } from "./local-bus.ts";
@@ -63,7 +63,7 @@ describe("vm define", () => {
   /** `answer` runs after the definition is stored, and may withhold the answer or fail. */
   function serveDefine(answer: (vm: string, isNew: boolean) => void | Promise<void>): void {
     bus.serve("failover-actuator", "machine-define", async ({ xml }) => {
-      const vm = vmNameIn(xml);
+      const vm = nameOf(xml);
       const isNew = !stored.has(vm);
       stored.add(vm);
       await answer(vm, isNew);
@@ -139,7 +139,7 @@ describe("restore", () => {
 
   async function restore(...names: string[]) {
     const file = join(node.directory, "backup");
-    const saved = names.map((vm) => ({ vm, prio: 0, wasRunning: false, xml: `<name>${vm}</name>` }));
+    const saved = names.map((vm) => ({ vm, prio: 0, wasRunning: false, xml: `<domain><name>${vm}</name></domain>` }));
     await writeBackup(file, {
       cluster: "c",
       madeAt: "2026-01-01T00:00:00Z",
@@ -152,7 +152,7 @@ describe("restore", () => {
   it("tells a VM that was restored without an answer from one that is unknown, refused or not tried", async () => {
     serveProposals();
     bus.serve("failover-actuator", "machine-define", ({ xml }) => {
-      const vm = vmNameIn(xml);
+      const vm = nameOf(xml);
       if (vm === "clash" || vms.includes(vm)) throw new QuorateError("MACHINE_EXISTS", "It exists.", "");
       if (vm === "stored") vms.push(vm);
       throw unconfirmed();
@@ -168,8 +168,8 @@ describe("restore", () => {
   it("adds no rules for a refused VM, and does not exit as if nothing was done", async () => {
     serveProposals();
     bus.serve("failover-actuator", "machine-define", ({ xml }) => {
-      if (vmNameIn(xml) === "unsafe") throw new QuorateError("UNSAFE", "No.", "");
-      return { vm: vmNameIn(xml), obstacles: [] };
+      if (nameOf(xml) === "unsafe") throw new QuorateError("UNSAFE", "No.", "");
+      return { vm: nameOf(xml), obstacles: [] };
     });
     expect((await restore("unsafe")).code).toBe(EXIT_CODES.unsafeWithoutForce);
     expect(configuration).toBe(WITH_VMS);
@@ -182,7 +182,7 @@ describe("restore", () => {
 
   it("says so if the VMs are restored and their rules are not", async () => {
     bus.serve("config-distributor", "propose", () => Promise.reject(noQuorum()));
-    bus.serve("failover-actuator", "machine-define", ({ xml }) => ({ vm: vmNameIn(xml), obstacles: [] }));
+    bus.serve("failover-actuator", "machine-define", ({ xml }) => ({ vm: nameOf(xml), obstacles: [] }));
     expect(await restore("web")).toMatchObject({
       code: EXIT_CODES.error,
       json: { restored: ["web"], rules: { error: { code: "NOT_QUORATE" } } },

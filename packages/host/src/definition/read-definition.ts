@@ -4,15 +4,13 @@ import type { Element } from "@xmldom/xmldom";
 import type { VmDefinition, VmNic } from "../hypervisor/hypervisor.ts";
 import { child, children } from "./disk-layers.ts";
 import { differencesElsewhere } from "./host-differences.ts";
+import { canonicalUuid } from "./identity.ts";
 import { networkOfNic } from "./libvirt-networks.ts";
 import { vmMac, vmNumber } from "./vm-number.ts";
 import { isGatedPort } from "./open-vswitch.ts";
 import { parseDomain, definitionError, positionOf, textOf } from "./parse-domain.ts";
 import { readDisk, readDataStores, readPersistentMemory, isHostLocalDisk, isBelow } from "./read-disks.ts";
 import { obstaclesOf } from "./fencing-obstacles.ts";
-import { readXml, textAt } from "./xml-elements.ts";
-
-const UUID = /^([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{12})$/i;
 
 /**
  * Parses a domain's XML. Throws QuorateError DEFINITION_BROKEN, with line and column, if the XML is malformed, lacks
@@ -88,15 +86,6 @@ export function readUuid(domain: Element, name: string, fileName: string): strin
     text === "" ? `${name} has no UUID` : `${quotedShort(text)} is not a UUID`,
     "Add a <uuid>, for example from uuidgen. It must stay the same on every host.",
   );
-}
-
-/** Returns the UUID of any domain in canonical form, or null if it has none or the text is not XML. */
-export function uuidOf(xml: string): string | null {
-  return canonicalUuid(textAt(readXml(xml), "uuid"));
-}
-
-function canonicalUuid(text: string): string | null {
-  return UUID.exec(text)?.slice(1).join("-").toLowerCase() ?? null;
 }
 
 export function readMemory(domain: Element, fileName: string): number {

@@ -2,7 +2,7 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { z } from "zod";
 import { libvirtBlockers } from "../definition/migration-blockers.ts";
-import { uuidOf } from "../definition/read-definition.ts";
+import { uuidOf } from "../definition/identity.ts";
 import { attribute, descendant, devicesOf, parseLibvirtXml } from "../definition/xml-elements.ts";
 import type { LiveVm, MigrationBlockers } from "./hypervisor.ts";
 

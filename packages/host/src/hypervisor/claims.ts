@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/contracts";
-import { uuidOf } from "../definition/read-definition.ts";
+import { uuidOf } from "../definition/identity.ts";
 import { hasOwnUser } from "../persistent/persistent-definition.ts";
 import type { DomainIdentity, ManagedVms, ObservedVm } from "./hypervisor.ts";
 

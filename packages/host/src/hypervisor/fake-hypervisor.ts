@@ -1,7 +1,8 @@
 import { type ListedDomain, type MigrationProgress, QuorateError } from "@quorate/contracts";
+import { uuidOf } from "../definition/identity.ts";
 import { parseDomain } from "../definition/parse-domain.ts";
 import { isStartedOutside, prepareDefinition } from "../definition/prepare-definition.ts";
-import { readDefinition, uuidOf } from "../definition/read-definition.ts";
+import { readDefinition } from "../definition/read-definition.ts";
 import { Claims } from "./claims.ts";
 import { FakeResources } from "./fake-resources.ts";
 import { vmNumber } from "../definition/vm-number.ts";

@@ -1,6 +1,6 @@
 import { type MigrationProgress, QuorateError } from "@quorate/contracts";
 import { completeDefinition } from "../definition/complete-definition.ts";
-import { uuidOf } from "../definition/read-definition.ts";
+import { uuidOf } from "../definition/identity.ts";
 import { copyBootFiles } from "./boot-files.ts";
 import type { HostResources } from "./host-resources.ts";
 import { currentJob } from "./guest-checks.ts";

@@ -7,7 +7,7 @@ import {
   QuorateError,
   startLimitMs,
 } from "@quorate/contracts";
-import { uuidOf } from "../definition/read-definition.ts";
+import { uuidOf } from "../definition/identity.ts";
 import { readXml, textAt } from "../definition/xml-elements.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { copyBootFiles, removeBootFiles } from "./boot-files.ts";

@@ -1,7 +1,7 @@
 /** A VM that was renamed after a backup may still run under its new name. Only its UUID shows that it is the same one. */
-import { type NodeId, nullIfExpected, QuorateError, quotedForShell } from "@quorate/contracts";
+import { memoized, type NodeId, nullIfExpected, QuorateError, quotedForShell } from "@quorate/contracts";
+import { uuidOf } from "@quorate/host/identity";
 import type { Bus } from "@quorate/runtime";
-import { uuidIn } from "../vm/definition-file.ts";
 import { DISCOVER_LIMIT_MS } from "../vm/vms.ts";
 
 export interface UnmanagedDomain {
@@ -30,11 +30,14 @@ export async function askForUnmanaged(bus: Bus, nodes: readonly NodeId[]) {
   };
 }
 
+/** Each VM of a backup is compared with every domain, which is parsed only once. */
+const uuidOfDomain = memoized(({ xml }: UnmanagedDomain) => uuidOf(xml) ?? "");
+
 /** Throws QuorateError MACHINE_EXISTS if an active domain has the UUID of this definition. */
 export function refuseRunningInstance(vm: string, xml: string, domains: readonly UnmanagedDomain[]): void {
-  const uuid = uuidIn(xml);
-  const found = domains.find((domain) => domain.state !== "off" && uuidIn(domain.xml) === uuid);
-  if (uuid === undefined || found === undefined) return;
+  const uuid = uuidOf(xml);
+  const found = domains.find((domain) => domain.state !== "off" && uuidOfDomain(domain) === uuid);
+  if (uuid === null || found === undefined) return;
   const name = quotedForShell(found.name);
   throw new QuorateError(
     "MACHINE_EXISTS",

@@ -1,3 +1,4 @@
+import { nameOf } from "@quorate/host/identity";
 import type { NodeDirs } from "@quorate/queries";
 import {
   type DefinitionChange,
@@ -34,7 +35,7 @@ import { readStamp } from "./definition-stamp.ts";
 import { unmetNeeds } from "./unmet-needs.ts";
 import { DISCOVER_LIMIT_MS, nodeNamed, withVms } from "./vms.ts";
 import { nodeToAsk, pendingJson, pendingText } from "./pending.ts";
-import { vmNameIn, watchReplacement } from "./replacement-warning.ts";
+import { watchReplacement } from "./replacement-warning.ts";
 
 /** The node needs this time to validate the definition, install the VM's nftables rules and disable its autostart. */
 export const DEFINE_LIMIT_MS = 15_000;
@@ -238,7 +239,7 @@ async function define(
   { xml, copy }: Given,
   { prio, stopped, anywhere = false, by, via, onName, onRepeat, undefine, isOnlyFile }: Sending,
 ): Promise<DefinedVm> {
-  onName?.(vmNameIn(xml));
+  onName?.(nameOf(xml));
   const wanted = stopped === true ? ("stopped" as const) : null;
   const body = { xml, copy, prio: prio ?? null, wanted, anywhere, by };
   const findLostParts = await watchReplacement(bus, via, xml, isOnlyFile === true);

@@ -1,5 +1,6 @@
 import { readFileSync, statSync } from "node:fs";
 import { DEFINITION_LIMIT_BYTES, QuorateError } from "@quorate/contracts";
+import sniffEncoding from "html-encoding-sniffer";
 
 const HINT =
   "Name a file with a VM's XML, as virsh dumpxml prints it. For a disk image, or a VM of Proxmox or VMware, " +
@@ -14,7 +15,7 @@ export function readDefinitionFile(file: string): string {
     const status = statSync(file);
     if (!status.isFile()) throw broken(`${file} is not a regular file.`);
     refuseTooLarge(file, status.size);
-    return decoded(file, readFileSync(file)).replace(LATE_DECLARATION, "$1");
+    return decoded(file, readFileSync(file));
   } catch (error) {
     if (error instanceof QuorateError) throw error;
     const why = (error as NodeJS.ErrnoException).code ?? String(error);
@@ -38,36 +39,33 @@ export async function readDefinitionInput(): Promise<string> {
       );
     chunks.push(chunk);
   }
-  return decoded(name, Buffer.concat(chunks)).replace(LATE_DECLARATION, "$1");
+  return decoded(name, Buffer.concat(chunks));
 }
 
-const DECLARED_ENCODING = /^(\s*<\?xml[^>]*?)\s+encoding\s*=\s*["']([\w.:-]+)["']/;
+/** The text is sent and stored as UTF-8, so its declaration must not name another encoding. */
+const DECLARED_ENCODING = /^(<\?xml[^>]*?)\s+encoding\s*=\s*["'][\w.:-]+["']/;
 /**
  * An XML declaration after whitespace, as copy and paste produces and parsers reject. Removing it preserves the line
  * numbers.
  */
 const LATE_DECLARATION = /^(\s+)<\?xml[^>]*\?>/;
 
-/**
- * Decodes by the rules of XML: the byte order mark (PowerShell writes UTF-16), else the declared encoding, else UTF-8.
- * Invalid bytes are an error and are never replaced, because the definition's digest identifies it on every host.
- */
+/** Invalid bytes are an error and are never replaced, because they may be in a disk's path or a password. */
 function decoded(file: string, bytes: Uint8Array): string {
-  const [first, second] = bytes;
-  const start = Buffer.from(bytes.subarray(0, 200)).toString("latin1");
-  const marked =
-    first === 0xff && second === 0xfe ? "utf-16le" : first === 0xfe && second === 0xff ? "utf-16be" : null;
-  // This is probably a disk image, or a VM description in another product's format.
-  if (marked === null && !/^(\u00ef\u00bb\u00bf)?\s*</.test(start)) throw broken(`${file} is not XML.`);
-  const encoding = marked ?? DECLARED_ENCODING.exec(start)?.[2] ?? "utf-8";
+  const encoding = sniffEncoding(bytes, { xml: true });
+  let text: string;
   try {
-    // The text is UTF-8 from here on, so the declared encoding is removed.
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes).replace(DECLARED_ENCODING, "$1");
+    text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
     const hint = `Convert it from its encoding to UTF-8, for example: iconv -f ISO-8859-1 -t UTF-8 ${file}`;
-    const name = encoding.toUpperCase();
-    throw new QuorateError("DEFINITION_BROKEN", `${file} is not ${name}.`, hint);
+    // A disk image is no text at all.
+    if (Buffer.from(bytes).toString().trimStart().startsWith("<"))
+      throw new QuorateError("DEFINITION_BROKEN", `${file} is not ${encoding.toUpperCase()}.`, hint);
+    throw broken(`${file} is not XML.`);
   }
+  // This is probably a VM description in another product's format.
+  if (!text.trimStart().startsWith("<")) throw broken(`${file} is not XML.`);
+  return text.replace(LATE_DECLARATION, "$1").replace(DECLARED_ENCODING, "$1");
 }
 
 /**
@@ -98,9 +96,3 @@ function broken(message: string): QuorateError {
   return new QuorateError("DEFINITION_BROKEN", message, HINT);
 }
 
-/** Returns the definition's UUID as libvirt prints it. A file may have capitals, or no hyphens. */
-export function uuidIn(xml: string): string | undefined {
-  const [, text] = /<uuid>([^<]+)<\/uuid>/.exec(xml.replaceAll(/<!--.*?-->/gs, "")) ?? [];
-  const digits = text?.replaceAll(/[\s-]/g, "").toLowerCase();
-  return digits?.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
-}

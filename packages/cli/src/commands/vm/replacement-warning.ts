@@ -1,16 +1,13 @@
 /**
  * A new definition with the name of a stopped VM replaces that VM. The only sign of this is a different UUID or disk.
  */
+import { nameOf } from "@quorate/host/identity";
 import { ASK_LIMIT_MS, requestVms } from "@quorate/queries";
 import { lostParts, type NodeId, QuorateError, type VmFilter } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
 /** The VM names known before the command. They are fetched once for all of its files. */
 const namesBefore = new WeakMap<Bus, Promise<ReadonlySet<string>>>();
-
-export function vmNameIn(xml: string): string {
-  return /<name>([^<]*)<\/name>/.exec(xml)?.[1]?.trim() ?? "";
-}
 
 /**
  * Call this before the definition is sent, and the returned function afterwards. It lists what the VM of that name has
@@ -22,7 +19,7 @@ export async function watchReplacement(
   xml: string,
   isOnlyFile: boolean,
 ): Promise<() => Promise<string[]>> {
-  const vm = vmNameIn(xml);
+  const vm = nameOf(xml);
   const names = namesBefore.get(bus) ?? knownNames(bus, node, isOnlyFile ? { vms: [vm] } : undefined);
   namesBefore.set(bus, names);
   const before = (await names).has(vm) ? await partsOf(bus, node, vm) : null;

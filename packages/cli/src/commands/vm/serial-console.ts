@@ -1,10 +1,10 @@
 /** `quorate vm console`: `virsh console` on whichever host runs the VM. */
 import { spawnSync } from "node:child_process";
 import { QuorateError, quotedForShell } from "@quorate/contracts";
+import { uuidOf } from "@quorate/host/identity";
 import type { NodeDirs } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
-import { uuidIn } from "./definition-file.ts";
 import { locateVm } from "./libvirt-uri.ts";
 import { withVms } from "./vms.ts";
 
@@ -27,7 +27,7 @@ export async function openSerialConsole(
     return { ...found, xml: exported.xml };
   });
   // virsh would take a name such as 100 for the id of another domain.
-  const args = ["-c", uri, "console", "--domain", uuidIn(xml) ?? vm, ...(force ? ["--force"] : [])];
+  const args = ["-c", uri, "console", "--domain", uuidOf(xml) ?? vm, ...(force ? ["--force"] : [])];
   const { status, error } = spawnSync("virsh", args, { stdio: "inherit" });
   if (error !== undefined)
     throw new QuorateError(
