@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { ClusterConfig } from "@quorate/contracts";
 import { revisionBytes } from "@quorate/contracts/revision-text";
@@ -13,7 +13,7 @@ export const HOSTS_FILE = "/etc/hosts";
 
 /** Returns the hex SHA-256 of the file's bytes, which identifies a config revision across the cluster. */
 export function revisionDigest(text: string): string {
-  return createHash("sha256").update(revisionBytes(text)).digest("hex");
+  return hash("sha256", revisionBytes(text));
 }
 
 /**

@@ -16,7 +16,7 @@ export interface ShownValue {
   readonly value: string;
   /** `line N`, `default`, or `derived` for a value that is computed from others. */
   readonly origin: string;
-  /** What a default does, if that is less than the same value in a file. */
+  /** Describes the effect of a default that does less than the same value would if the file set it. */
   readonly note?: string;
 }
 

@@ -50,7 +50,7 @@ export function eventFindings(
 
 function wentDown(view: EventView, node: NodeId): Finding {
   const text = `Node ${node} went down without a clean shutdown (power loss, crash or reset).`;
-  // The VMs that it runs now say nothing about those that it lost.
+  // No VMs are listed, because the VMs that the host runs now may differ from the VMs that it lost.
   return { ...hostFinding(view, node, text), code: "HOST_WENT_DOWN", vms: [], isLate: true };
 }
 

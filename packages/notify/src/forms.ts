@@ -1,4 +1,4 @@
-/** What each kind of receiver gets. No form lets its service take a part of a name for markup or a header. */
+/** Formats a notification for each kind of receiver. Names are escaped, so that no service reads them as markup or as a header. */
 import type { Notification } from "./notification.ts";
 import type { Target } from "./notify-file.ts";
 

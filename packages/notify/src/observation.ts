@@ -90,7 +90,7 @@ export interface HostView extends EventView {
   readonly status: Status;
   readonly tokenMs: number;
   readonly vms: readonly VmLine[];
-  /** The hosts that this one has not heard since its start. */
+  /** The hosts from which this host has received no heartbeat since it started. */
   readonly neverHeard: readonly NodeId[];
   /** The recent decisions of this host, oldest first. */
   readonly rows: readonly JournalRow[];

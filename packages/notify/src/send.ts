@@ -142,7 +142,7 @@ function run(
     HOME: "/root",
     LANG: "C.UTF-8",
   };
-  // It gets a process group of its own, so that its children end with it when the time is up.
+  // The program gets its own process group, so that a timeout also kills its children.
   const child = spawn(program, args, {
     cwd: "/",
     env: { ...env, ...variables },
@@ -158,7 +158,7 @@ function run(
       try {
         if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
       } catch {
-        // It has just ended.
+        // The program has just exited.
       }
       end({ ok: false, problem: `${what} did not end within ${limitMs / 1000} s` });
     }, limitMs);

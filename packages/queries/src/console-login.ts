@@ -2,7 +2,7 @@
  * One-time logins for the console. A user with write access to the node's run directory creates one, and the console
  * consumes it.
  */
-import { createHash, randomBytes } from "node:crypto";
+import { hash, randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type ClusterConfig, CONSOLE_ROLES } from "@quorate/contracts";
@@ -64,5 +64,5 @@ export function consumeLogin(runDir: string, secret: string): string | null {
 }
 
 function fingerprint(secret: string): string {
-  return createHash("sha256").update(secret).digest("hex");
+  return hash("sha256", secret);
 }

@@ -4,7 +4,7 @@ import { spanMs } from "@quorate/corosync-conf";
 const SHORTEST_MS = 1000;
 const LONGEST_MS = 7 * 86_400_000;
 
-/** What a bare number most likely means. A UPS gives its remaining time in seconds, and too long a guess outlasts it. */
+/** The unit to suggest for a bare number. A UPS reports its remaining time in seconds, and minutes would outlast its battery. */
 const LIKELY_UNITS = { "--for": "m", "--within": "s" };
 
 /** Parses a duration such as `30m`, `90 s` or `1h30m`, as used to disarm or drain. Throws QuorateError USAGE. */

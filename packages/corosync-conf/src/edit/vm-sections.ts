@@ -1,4 +1,4 @@
-/** What the edits of VM rules and of groups share. */
+/** Helpers that the edits of VM rules and of groups share. */
 import { isDeepStrictEqual } from "node:util";
 import { referenceFor } from "../reference/reference.ts";
 import { type ConfDocument, type ConfSection, keysOf, sectionsNamed } from "../syntax/document.ts";

@@ -39,7 +39,7 @@ function advance(before: Outcome | undefined, row: JournalRow): Omit<Outcome, "v
     // This is recorded before libvirt is asked, so the process may not run yet.
     case "VM_STARTED":
       return { ...before, stage: "assigned", node };
-    // Its network and storage are opened when its process runs, long before a guest answers.
+    // A VM's gates open as soon as its process runs, which is long before the guest answers.
     case "VM_REACHABLE":
       if (before?.stage === "waiting") return { stage: "resumed", node };
       if (before?.stage === "booting") return { ...before, startedMs: wallMs };

@@ -1,4 +1,4 @@
-/** What a decision means for an incident. These are the only lists of codes that say so. */
+/** Classifies decisions by their part in an incident. No other file lists reason codes for this purpose. */
 import type { Decision, NodeId, ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { linkStateOf } from "./facts.ts";
@@ -111,7 +111,7 @@ const SYMPTOMS = codes(
   "STORAGE_GONE",
 );
 
-/** What a decision about hosts would begin, unless it is part of the incident under way. */
+/** The kind of incident that a decision about hosts begins, if the decision does not belong to the current incident. */
 export type Beginning = "loss" | "start" | "command" | "handover" | "fault" | "symptom" | "routine";
 
 export function beginningOf(row: JournalRow): Beginning {
@@ -144,7 +144,7 @@ export function vmFailureOf(row: JournalRow): "ended" | "guest" | "loop" | null 
 
 const OTHER_VM_FAULTS = codes("VM_ENDED", "VM_PROBE_FAILED", "VM_STORAGE_FULL");
 
-/** What happens inside a VM is an incident of its own, whatever the hosts do at that time. */
+/** A fault inside a VM is a separate incident, even during an incident of the hosts. */
 export function isVmFault(row: JournalRow): boolean {
   return vmFailureOf(row) !== null || OTHER_VM_FAULTS.has(row.code);
 }

@@ -49,7 +49,7 @@ export function timeOf(row: JournalRow): number {
   return beginningOf(row) === "symptom" ? row.wallMs - durationUs(row) / 1000 : row.wallMs;
 }
 
-/** What a VM is going through. */
+/** A VM's current incident, with its newest row. */
 interface Episode {
   group: Group;
   last: JournalRow;
@@ -73,7 +73,7 @@ interface Progress {
 export class Sorter {
   readonly groups = new Set<Group>();
   #ofHosts: Progress | undefined;
-  /** The newest incident of VMs by what began it, so that the VMs of one command share a line. */
+  /** The newest incident of VMs for each cause, so that the VMs of one command share a line. */
   readonly #ofVms = new Map<string, Group>();
   /** The hosts that are lost. A VM may wait hours for the proof that its host is off. */
   readonly #losses = new Map<NodeId | null, Group>();
@@ -84,7 +84,7 @@ export class Sorter {
   readonly #signs: ReadonlyMap<JournalRow, Blackout>;
   /** The boots after a blackout. */
   readonly #returning = new Map<string, Blackout>();
-  /** Those of them in which the host has joined the cluster. */
+  /** The boots after a blackout in which the host has joined the cluster. */
   readonly #joined = new Set<string>();
   /** The boots that a rolling reboot is about to end. */
   readonly #rebooting = new Set<string>();
@@ -154,7 +154,7 @@ export class Sorter {
     if (blackout !== undefined) {
       const group = this.#groupOf(blackout, row);
       if (open?.group === group) return open;
-      // What the last hosts noticed before they missed the others is part of it.
+      // The routine rows that the last hosts recorded just before they lost the others belong to the blackout.
       if (open?.group.kind === "routine") {
         group.rows.push(...open.group.rows);
         this.groups.delete(open.group);

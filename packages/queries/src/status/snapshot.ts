@@ -252,7 +252,7 @@ export async function snapshotOver(
     crashes: crashRecordings(stateDir),
     renewal: readRollingRestartProblem(runDir),
     renewalGuarantees: readRenewalGuarantees(runDir),
-    // What a journal that has ended left behind may no longer be so.
+    // The journal service writes this file, which may be outdated if that service has ended.
     notifyProblems: journal.answers ? readNotifyProblems(runDir) : [],
     journal: { answers: journal.answers, problem: journal.problem },
     ...configuration,

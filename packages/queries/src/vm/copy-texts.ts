@@ -76,7 +76,7 @@ export function keptCopiesNotes({ replication, node, keeper }: VmLine): string[]
 export const BEGINS_LATER =
   "begins with a brief pause once that obstacle has gone, or at the VM's next start";
 
-/** What happens to such a VM if its host fails. */
+/** What happens when the host of a VM without a current second copy fails. */
 export const NO_COPY_ELSEWHERE =
   "it stays down: no other host has a copy of its disks that is known to be current";
 

@@ -54,7 +54,7 @@ export function healthNotes(fields: HealthFields, isExplained: boolean): string[
   ];
 }
 
-/** Such VMs run most of the time, so `status` does not list them as waiting. */
+/** A VM with a health problem runs most of the time, so `status` does not list it as waiting. */
 export function healthProblems(lines: readonly VmLine[]): Problem[] {
   return lines.flatMap((line): Problem[] => {
     const { vm, node, health, ends, restartHold } = line;

@@ -26,7 +26,7 @@ export function offersByVm(
   };
 }
 
-/** What other hosts lack, if that leaves none of them that could start the VM. */
+/** The requirements that other hosts lack, if no other host meets all of the VM's requirements. */
 export function lackedEverywhere({ offers, node, keeper }: VmLine): UnmetRequirement[] {
   if (offers === undefined || offers.able.length + offers.unchecked.length > 0) return [];
   return offers.lacking.filter(({ nodes }) => nodes.some((each) => each !== (node ?? keeper)));

@@ -34,7 +34,7 @@ const MAX_ACCOUNTS = 2;
 /** A host notices its own problem at most this long before the others miss it. */
 const BEFORE_MS = 2000;
 
-/** What a host records later than this belongs to another incident, except for its boot after a failure. */
+/** A row that comes more than this long after a decision belongs to another incident, unless it is the host's boot after a failure. */
 const SAME_INCIDENT_MS = 15 * 60_000;
 
 /** Returns the other hosts that the cause is about. */

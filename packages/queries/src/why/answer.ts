@@ -29,7 +29,7 @@ export interface WhyAnswer extends Report {
   advice: string | null;
   /** The current problems from this host's status. They are only included when `why` is run without an argument. */
   wrongNow: string[];
-  /** Those of them that are lost rings. No incident begins with one, so the explained incident may be unrelated. */
+  /** The problems in `wrongNow` that are lost rings. A lost ring begins no incident, so the explained incident may be unrelated. */
   lostRings: string[];
   notes: string[];
   tokenMs: number | null;
@@ -40,7 +40,7 @@ export interface WhyAnswer extends Report {
 export interface WhySource {
   /** The node whose journal `rows` comes from. */
   node: NodeId;
-  /** That host's decisions, oldest first. */
+  /** The decisions of `node`, oldest first. */
   rows: readonly JournalRow[];
   /** Why rows may be missing, or null if they are complete. */
   problem: string | null;

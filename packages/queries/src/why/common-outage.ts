@@ -7,7 +7,7 @@ import { carrier } from "./local-causes.ts";
 import { allPeersLost } from "./peer-causes.ts";
 import { around, CAUSE_US, roleAfter } from "./rows.ts";
 
-/** What one host takes for the cause when all have lost their link. */
+/** The causes that a single host diagnoses when in fact all hosts have lost their link. */
 const LOCAL_VIEWS: readonly string[] = ["no-carrier", "cut-off", "handed-over", "peer-silent"];
 
 /** A time in which a host had neither a link nor a peer. */

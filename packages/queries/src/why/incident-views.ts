@@ -68,7 +68,7 @@ export class Views {
     );
   }
 
-  /** Every host gives the same answer about a blackout. It leads with the election that ended it, if there was one. */
+  /** Every host gives the same answer about a blackout. The answer begins with the election that ended the blackout, if there was one. */
   ofBlackout({ rows, blackout, first }: Incident): RatedView {
     const election = rows.find((row) => isElection(row) && row.wallMs >= (blackout?.backMs ?? 0));
     return { ...this.at(election ?? blackout?.report ?? first), severity: Number.POSITIVE_INFINITY };

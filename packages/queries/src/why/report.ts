@@ -18,7 +18,7 @@ import { type Dating, summaryOf, timeText } from "./summary.ts";
 
 export interface Report {
   explanation: Explanation;
-  /** What the hosts that the cause is about say themselves. */
+  /** The explanations from the journals of the hosts that the cause names. */
   accounts: HostExplanation[];
   away: Outage[];
   summary: Summary;

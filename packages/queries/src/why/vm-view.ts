@@ -51,7 +51,7 @@ export function viewOfVm(views: Views, history: History, wanted: string): Incide
   if (headline === undefined) return null;
   if (incident?.blackout != null) return { ...views.ofBlackout(incident), ...sequelOf(name, headline, rows) };
   if (incident?.kind === "shutdown") {
-    // What the last masters waited for while they were being stopped has delayed nothing.
+    // Waits that the last masters recorded during the shutdown did not delay the VM, so they are left out.
     const backMs = incident.rows.find(isStart)?.wallMs ?? Number.POSITIVE_INFINITY;
     const later = rows.filter(({ wallMs }) => wallMs >= backMs);
     return { ...views.at(incident.first), ...sequelOf(name, incident.first, later) };

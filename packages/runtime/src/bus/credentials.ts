@@ -20,7 +20,7 @@ export function readBusCredentials(runDir: string, file = "bus.json"): BusCreden
   return readRunFile(join(runDir, file), BusCredentialsSchema);
 }
 
-/** It is derived, so that it lasts exactly as long as the services' password. */
+/** Derives membership's password from the services' password, so that both change together. */
 export function membershipLogin(servicePassword: string): { user: string; password: string } {
   const user = "membership";
   return { user, password: createHmac("sha256", servicePassword).update(user).digest("hex") };

@@ -2,18 +2,7 @@
  * Per-host key pairs. A private key is generated on its host and never leaves it. The public key is in the node list,
  * from which the other nodes learn it.
  */
-import {
-  createHash,
-  createPrivateKey,
-  createPublicKey,
-  diffieHellman,
-  ECDH,
-  generateKeyPairSync,
-  hkdfSync,
-  type KeyObject,
-  sign,
-  verify,
-} from "node:crypto";
+import { createPrivateKey, createPublicKey, diffieHellman, ECDH, generateKeyPairSync, hash, hkdfSync, type KeyObject, sign, verify } from "node:crypto";
 import { mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { COMMON_KEY, type NodeId, QuorateError, type HeartbeatSender } from "@quorate/contracts";
@@ -147,7 +136,7 @@ export function isSignedByHost(name: string, text: string, signature: Buffer): b
 export function keyTableDigest(nodes: readonly HeartbeatSender[]): string {
   const listed = nodes.map(({ id, keys = [COMMON_KEY] }): [NodeId, string[]] => [id, keys]);
   const text = JSON.stringify(listed.sort(([left], [right]) => left - right));
-  return createHash("sha256").update(text).digest("hex").slice(0, 8);
+  return hash("sha256", text).slice(0, 8);
 }
 
 /** Whether the text is a valid public key. This catches about half of all typos. */
@@ -165,7 +154,7 @@ export function pinOf(name: string): string {
   let pin = pins.get(name);
   if (pin === undefined) {
     const der = publicKeyOf(name)?.export({ type: "spki", format: "der" }) ?? name;
-    pin = createHash("sha256").update(der).digest("hex");
+    pin = hash("sha256", der);
     pins.set(name, pin);
   }
   return pin;

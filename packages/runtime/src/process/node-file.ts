@@ -29,7 +29,7 @@ export function readNodeFile(runDir: string): NodeFile {
   return readRunFile(join(runDir, "node.json"), NodeFileSchema);
 }
 
-/** These users each have a directory that only root can write, and only they can enter. That alone protects its files. */
+/** Each of these users has a directory that only root can write and only that user can enter. The directory's mode alone protects the files in it. */
 export const USER_DIRECTORIES = ["bus", "membership", "console"] as const;
 
 export function userDirectory(runDir: string, user: (typeof USER_DIRECTORIES)[number]): string {

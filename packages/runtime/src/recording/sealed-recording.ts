@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { QUORATE_VERSION } from "../version.ts";
 
 /** The version of the recording format, including the cores' states. Recordings of any other version are rejected. */
@@ -15,7 +15,7 @@ export interface RecordingOrigin {
 export function sealRecording(origin: RecordingOrigin, services: readonly string[]): Uint8Array {
   const first = { kind: "recording", format: RECORDING_FORMAT, version: QUORATE_VERSION, ...origin };
   const body = `${JSON.stringify(first)}\n${services.join("")}`;
-  const sha256 = createHash("sha256").update(body).digest("hex");
+  const sha256 = hash("sha256", body);
   const seal = { kind: "seal", lines: body.split("\n").length - 1, sha256 };
   // zlib is loaded lazily, because most processes never write a recording.
   const { gzipSync } = process.getBuiltinModule("node:zlib");

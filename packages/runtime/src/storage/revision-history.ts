@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { type ConfigRef, ConfigHistoryEntrySchema, QuorateError } from "@quorate/contracts";
@@ -37,7 +37,7 @@ export function* readRevisionHistory(
       continue;
     }
     if (entry === null || revisionEntryName(entry.ref) !== name) continue;
-    const digest = createHash("sha256").update(revisionBytes(entry.text)).digest("hex");
+    const digest = hash("sha256", revisionBytes(entry.text));
     if (digest === entry.ref.digest) yield entry;
   }
 }

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { QuorateError } from "@quorate/contracts";
 import { z } from "zod";
@@ -11,7 +11,7 @@ import { writeFileDurablySync } from "./durable-file.ts";
 const WithDigestSchema = z.looseObject({ digest: z.string().optional() });
 
 function digestOf(content: unknown): string {
-  return createHash("sha256").update(JSON.stringify(content)).digest("hex");
+  return hash("sha256", JSON.stringify(content));
 }
 
 /** Replaces the file atomically, unless it already has this content. Throws QuorateError DISK_FULL. */

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type ConfigRef, ConfigRefSchema, QuorateError } from "@quorate/contracts";
@@ -35,10 +35,6 @@ export interface RunningRevision {
 
 const EntrySchema = z.object({ ref: ConfigRefSchema, text: z.string() });
 const EvaluatorStoredSchema = z.object({ stored: ConfigRefSchema });
-
-function sha256(bytes: Uint8Array): string {
-  return createHash("sha256").update(bytes).digest("hex");
-}
 
 function attempt<Value>(read: () => Value, note: (error: QuorateError) => void): Value | null {
   try {
@@ -92,7 +88,7 @@ export function readRunningRevision(paths: RevisionPaths): RunningRevision {
     refused,
   });
   const bytes = readBytes(conf);
-  const digest = bytes === null ? null : sha256(bytes);
+  const digest = bytes === null ? null : hash("sha256", bytes);
   let jsonRefused = false;
   const running = attempt(
     () => readStateFile(join(directory, "running.json"), ConfigRefSchema),
@@ -119,7 +115,7 @@ export function readRunningRevision(paths: RevisionPaths): RunningRevision {
     const entry = attempt(() => readStateFile(join(directory, "history", name), EntrySchema), note);
     if (entry === null) continue;
     const stored = revisionBytes(entry.text);
-    if (sha256(stored) === entry.ref.digest) return found(stored, "history", entry.ref);
+    if (hash("sha256", stored) === entry.ref.digest) return found(stored, "history", entry.ref);
   }
   const evaluatorState = attempt(
     () => readStateFile(join(paths.stateDir, "evaluator.json"), EvaluatorStoredSchema),
@@ -136,7 +132,7 @@ export function readRunningRevision(paths: RevisionPaths): RunningRevision {
     bytes !== null || running !== null || jsonRefused || names.length > 0 || evaluatorState !== null;
   const operatorFile = hadState ? readBytes(paths.configFile) : null;
   if (operatorFile !== null) {
-    const isStoredRevision = evaluatorState !== null && evaluatorState.stored.digest === sha256(operatorFile);
+    const isStoredRevision = evaluatorState !== null && evaluatorState.stored.digest === hash("sha256", operatorFile);
     return found(operatorFile, "operator's file", isStoredRevision ? evaluatorState.stored : null);
   }
   throw nothingToStartFrom(paths.stateDir, conf, refused);
