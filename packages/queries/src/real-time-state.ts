@@ -16,4 +16,8 @@ const StateSchema = z.discriminatedUnion("isOn", [
 ]);
 export type RealTimeState = z.infer<typeof StateSchema>;
 
-export const { read: readRealTimeState, store: storeRealTimeState } = optionalRunFile("real-time.json", StateSchema, 0o644);
+export const { read: readRealTimeState, store: storeRealTimeState } = optionalRunFile(
+  "real-time.json",
+  StateSchema,
+  0o644,
+);

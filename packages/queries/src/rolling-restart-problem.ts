@@ -5,4 +5,8 @@ import { optionalRunFile } from "./optional-run-file.ts";
 const ProblemSchema = z.object({ process: z.string(), why: z.string() });
 export type RollingRestartProblem = z.infer<typeof ProblemSchema>;
 
-export const { read: readRollingRestartProblem, store: storeRollingRestartProblem } = optionalRunFile("renewal.json", ProblemSchema, 0o600);
+export const { read: readRollingRestartProblem, store: storeRollingRestartProblem } = optionalRunFile(
+  "renewal.json",
+  ProblemSchema,
+  0o600,
+);

@@ -25,7 +25,11 @@ it.each([
   ["to balance memory", { why: "to balance memory" }, "web moves."],
   ["to balance memory", {}, "web is being live-migrated from node 1 to node 2, to balance memory."],
   ["because it is cut off", {}, "web is moved live from node 1 to node 2, because it is cut off."],
-  ["to drain it", { by: "anna", byHost: "h1", command: "c" }, "web is being live-migrated from node 1 to node 2, to drain it (anna on h1: c)."],
+  [
+    "to drain it",
+    { by: "anna", byHost: "h1", command: "c" },
+    "web is being live-migrated from node 1 to node 2, to drain it (anna on h1: c).",
+  ],
   [null, {}, "web is being live-migrated from node 1 to node 2."],
 ])("a migration's purpose is %s: %j %s", (why, facts, message) => {
   expect(migrationPurposeOf({ code: "VM_MOVING", facts, message })).toBe(why);

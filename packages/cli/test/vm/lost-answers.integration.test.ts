@@ -139,7 +139,12 @@ describe("restore", () => {
 
   async function restore(...names: string[]) {
     const file = join(node.directory, "backup");
-    const saved = names.map((vm) => ({ vm, prio: 0, wasRunning: false, xml: `<domain><name>${vm}</name></domain>` }));
+    const saved = names.map((vm) => ({
+      vm,
+      prio: 0,
+      wasRunning: false,
+      xml: `<domain><name>${vm}</name></domain>`,
+    }));
     await writeBackup(file, {
       cluster: "c",
       madeAt: "2026-01-01T00:00:00Z",

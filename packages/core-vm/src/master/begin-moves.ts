@@ -141,7 +141,12 @@ export function beginMigration(
   const clause = purpose?.why ?? why;
   const message = `${vm} is being live-migrated from node ${owner} to node ${to}${clause === undefined ? "" : `, ${clause}`}.`;
   const cause = purpose === undefined ? {} : { cause: purpose.cause };
-  context.recordReason("VM_MOVING", message, { vm, from: owner, to, ...cause, ...(clause !== undefined && { why: clause }) }, by);
+  context.recordReason(
+    "VM_MOVING",
+    message,
+    { vm, from: owner, to, ...cause, ...(clause !== undefined && { why: clause }) },
+    by,
+  );
   changeState(context, entry, { name: "migrating", owner, migration });
 }
 

@@ -261,7 +261,8 @@ export class CapacityModel {
     this.work += 1;
     const { node } = load.node;
     const { policy } = this;
-    if (isOutsideHosts(policy, vm.vm, node)) return { kind: "excluded", text: "excluded by its rule `hosts`" };
+    if (isOutsideHosts(policy, vm.vm, node))
+      return { kind: "excluded", text: "excluded by its rule `hosts`" };
     if (vm.only !== null && !vm.only.includes(node)) return otherObjection("not allowed there");
     if (policy.blocked.includes(node)) return otherObjection("drained");
     if (load.node.memoryMib === 0) return otherObjection("its libvirt has not answered");
@@ -283,7 +284,8 @@ export class CapacityModel {
   #groupObjection(vm: PlanVm, node: NodeId): Objection | null {
     const membership = this.#memberships.get(vm.vm);
     if (membership === undefined || vm.ignoresGroupsOn === node) return null;
-    if (this.#membersOff(vm.vm, node, membership.together) > 0) return otherObjection("must run with its group");
+    if (this.#membersOff(vm.vm, node, membership.together) > 0)
+      return otherObjection("must run with its group");
     return this.#membersOn(vm.vm, node, membership.apart) > 0 ? otherObjection("must be kept apart") : null;
   }
 

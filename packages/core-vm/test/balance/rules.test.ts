@@ -51,7 +51,9 @@ describe("the rule `hosts`", () => {
     const master = masterOf({ hosts: HOSTS, vms, policy: { ...only(2), blocked: [2] } });
     expect(moves(master)).toEqual([]);
     expect(master.state.blocked["a"]?.message).toContain("`hosts`");
-    expect(described(master).noOtherHost).toEqual([{ vms: ["a"], why: mentioning("`hosts`"), lacksRoom: false }]);
+    expect(described(master).noOtherHost).toEqual([
+      { vms: ["a"], why: mentioning("`hosts`"), lacksRoom: false },
+    ]);
   });
 
   it("leads the first VM of an affinity group to a host on which the others may start later", () => {

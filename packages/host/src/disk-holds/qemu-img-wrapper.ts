@@ -56,7 +56,9 @@ export interface ImageRequest {
 
 /** Whether a stored definition may have snapshots on disks that Quorate attaches. */
 export function needsWrapper(xml: string): boolean {
-  return mayHaveMarks(xml) && elementsIn(readXml(xml), "*").some((each) => attribute(each, "type") === "qcow2");
+  return (
+    mayHaveMarks(xml) && elementsIn(readXml(xml), "*").some((each) => attribute(each, "type") === "qcow2")
+  );
 }
 
 export class QemuImgWrapper {

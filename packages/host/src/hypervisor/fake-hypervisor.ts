@@ -187,8 +187,7 @@ class FakeHypervisor implements Hypervisor {
   async renamePersistent(uuid: string, name: string): Promise<void> {
     this.#assertAvailable();
     const { persistentDomains, guests } = this.#vms;
-    const [old, domain] =
-      [...persistentDomains].find(([, { xml }]) => uuidOf(xml) === uuid) ?? [];
+    const [old, domain] = [...persistentDomains].find(([, { xml }]) => uuidOf(xml) === uuid) ?? [];
     if (old === undefined || domain === undefined || guests.has(old)) return;
     persistentDomains.delete(old);
     persistentDomains.set(name, { ...domain, xml: domain.xml.replace(/<name>[^<]*/, () => `<name>${name}`) });

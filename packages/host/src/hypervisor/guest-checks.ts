@@ -22,7 +22,10 @@ async function readDomain(run: Run): Promise<Element | null> {
 function isAgentConnected(domain: Element | null): boolean {
   return devicesOf(domain, "channel")
     .map((channel) => child(channel, "target"))
-    .some((target) => attribute(target, "name") === "org.qemu.guest_agent.0" && attribute(target, "state") === "connected");
+    .some(
+      (target) =>
+        attribute(target, "name") === "org.qemu.guest_agent.0" && attribute(target, "state") === "connected",
+    );
 }
 
 /**
@@ -78,7 +81,8 @@ export async function signOfBackup(run: Run): Promise<string | null> {
   const job = await currentJob(run);
   if (job !== null) return `libvirt runs a job for it (${job})`;
   const domain = await readDomain(run);
-  if (devicesOf(domain, "disk").some((disk) => child(disk, "mirror") !== null)) return "libvirt is copying or merging one of its disks";
+  if (devicesOf(domain, "disk").some((disk) => child(disk, "mirror") !== null))
+    return "libvirt is copying or merging one of its disks";
   const hasRefused = isAgentConnected(domain) && (await askAgent(run)) !== null;
   return hasRefused && (await isFrozen(run, ANSWER_S)) === true
     ? "its file systems are frozen, as for a backup"

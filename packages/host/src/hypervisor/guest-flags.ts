@@ -31,6 +31,8 @@ export async function readGuestFlags(
 
 /** On ARM libvirt has no model of the host, and on POWER one without features. */
 function hasHostModel(capabilities: string): boolean {
-  const mode = elementsIn(readXml(capabilities), "mode").find((each) => attribute(each, "name") === "host-model");
+  const mode = elementsIn(readXml(capabilities), "mode").find(
+    (each) => attribute(each, "name") === "host-model",
+  );
   return attribute(descendant(mode ?? null, "model"), "fallback") === "forbid";
 }

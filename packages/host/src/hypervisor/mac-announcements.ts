@@ -56,7 +56,9 @@ export class MacAnnouncements {
     const held = await heldPorts(this.#linkDirectory);
     for (const uuid of held.size === 0 ? [] : unchecked) {
       const [xml = ""] = await domainXml(this.#session, [uuid]).catch(() => []);
-      const ports = devicesOf(readXml(xml), "interface").map(targetOf).filter((port) => held.has(port));
+      const ports = devicesOf(readXml(xml), "interface")
+        .map(targetOf)
+        .filter((port) => held.has(port));
       this.#held.set(uuid, { ports, untilMs: performance.now() + HELD_MOST_MS });
     }
     for (const [uuid, { ports, untilMs }] of this.#held) {

@@ -133,8 +133,7 @@ export async function virsh(
       ...(outputLimitBytes === undefined ? {} : { outputLimitBytes }),
     });
   } catch (error) {
-    if (error instanceof ToolTimeout)
-      throw unanswered(what, timeoutMs, error);
+    if (error instanceof ToolTimeout) throw unanswered(what, timeoutMs, error);
     throw error;
   }
   // Some hosts switch the read-only socket off. The main one takes read-only connections too.

@@ -114,7 +114,9 @@ function capabilitiesOf(xml: string): Capabilities | null {
   };
   const listed = Object.entries(lists).flatMap(([kind, list]) => {
     if (list === undefined) return [];
-    return [[kind, [...children(list, "value"), ...children(list, "model")].map((each) => textAt(each))] as const];
+    return [
+      [kind, [...children(list, "value"), ...children(list, "model")].map((each) => textAt(each))] as const,
+    ];
   });
   return { ...Object.fromEntries(listed), path: textAt(root, "path") };
 }

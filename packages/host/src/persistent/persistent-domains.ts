@@ -135,7 +135,9 @@ export class PersistentDomains {
     const which = [uuid, "--checkpointname", checkpoint.name];
     // libvirt omits the size for a bitmap that is missing or inconsistent. It may refuse during a backup.
     const xml = await this.#virsh("checkpoint-dumpxml", ...which, "--size", "--no-domain").catch(() => "");
-    const disks = elementsIn(readXml(xml), "disk").filter((disk) => attribute(disk, "checkpoint") === "bitmap");
+    const disks = elementsIn(readXml(xml), "disk").filter(
+      (disk) => attribute(disk, "checkpoint") === "bitmap",
+    );
     if (disks.length === 0 || disks.some((disk) => disk.hasAttribute("size"))) return false;
     // This removes an inconsistent bitmap, whose name would stay taken, but fails for a missing one.
     await this.#virsh("checkpoint-delete", ...which).catch(() => this.forget(uuid, checkpoint));

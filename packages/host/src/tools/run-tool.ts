@@ -167,10 +167,7 @@ function runNow(
     };
     const abort = (): void => end(toolFailed(tool, "was interrupted"));
     options.signal?.addEventListener("abort", abort);
-    const timer = setTimeout(
-      () => end(new ToolTimeout(tool, timeoutMs)),
-      timeoutMs,
-    );
+    const timer = setTimeout(() => end(new ToolTimeout(tool, timeoutMs)), timeoutMs);
     const tooMuch = (): void => end(toolFailed(tool, `printed more than ${limit} bytes and was killed`));
     child.stdout.setEncoding("utf8").on("data", (text: string) => {
       output += text;

@@ -22,6 +22,7 @@ export function signalOf({ facts }: Row): string | null {
 
 /** Why the master itself ordered the migration of a VM_MOVING row, as a clause. Null if the row does not say. */
 export function migrationPurposeOf({ facts, message }: Row): string | null {
-  const why = facts["why"] ?? / from node \d+ to node \d+, (.*)\.$/.exec(message.replace(issuerNote(facts), ""))?.[1];
+  const why =
+    facts["why"] ?? / from node \d+ to node \d+, (.*)\.$/.exec(message.replace(issuerNote(facts), ""))?.[1];
   return typeof why === "string" ? why : null;
 }

@@ -122,8 +122,7 @@ export function beginningOf(row: JournalRow): Beginning {
   if (event === "config.config_proposed" && code.startsWith("operator_")) return "command";
   if (event === "quorum.handover_started" || code === "MOVE_ORDERED" || code === "HOST_LEAVING")
     return "handover";
-  if (event === "failover.problem_gone" || linkStateOf(row) === "up")
-    return "routine";
+  if (event === "failover.problem_gone" || linkStateOf(row) === "up") return "routine";
   return FAULTS.has(code) ? "fault" : SYMPTOMS.has(code) ? "symptom" : "routine";
 }
 

@@ -11,13 +11,18 @@ interface Cause {
 }
 
 /** A cause that another problem reports, such as a missing bridge or second copy, is not listed again. */
-const CAUSES: readonly ((line: VmLine, knowledge: VmKnowledge) => Cause | null)[] = [localSnapshot, unfencedDevice, noRoom];
+const CAUSES: readonly ((line: VmLine, knowledge: VmKnowledge) => Cause | null)[] = [
+  localSnapshot,
+  unfencedDevice,
+  noRoom,
+];
 
 export function endedFailovers(knowledge: VmKnowledge | null): Problem[] {
   if (knowledge === null) return [];
   return linesOf(knowledge).flatMap((line) => {
     const { vm, unprotected, blocked } = line;
-    const [cause] = unprotected || blocked !== null ? [] : CAUSES.flatMap((find) => find(line, knowledge) ?? []);
+    const [cause] =
+      unprotected || blocked !== null ? [] : CAUSES.flatMap((find) => find(line, knowledge) ?? []);
     if (cause === undefined) return [];
     const message = `${vm} would not fail over: ${cause.why}.`;
     return {

@@ -115,7 +115,8 @@ function pressureText(row: JournalRow): string {
 
 export function carrier(near: readonly JournalRow[]): Cause | null {
   const row = near.find(
-    (each) => each.code === "NO_CARRIER" || each.code === "INTERFACE_MISSING" || (linkStateOf(each) ?? "up") !== "up",
+    (each) =>
+      each.code === "NO_CARRIER" || each.code === "INTERFACE_MISSING" || (linkStateOf(each) ?? "up") !== "up",
   );
   if (row !== undefined) {
     const isMissing = row.code === "INTERFACE_MISSING" || linkStateOf(row) === "missing";
@@ -190,11 +191,8 @@ export function killed(near: readonly JournalRow[]): Cause | null {
   const how = textFact(first, "how") ?? "ended";
   const signal = signalOf(first);
   const verb = names.length > 1 ? "were" : "was";
-  const what = signal !== null
-    ? `${verb} killed by ${signal}`
-    : how === "ended"
-      ? "exited"
-      : `exited (${how})`;
+  const what =
+    signal !== null ? `${verb} killed by ${signal}` : how === "ended" ? "exited" : `exited (${how})`;
   const phrase = `${list(names)} on this node ${what} at ${clock(first.wallMs)}`;
   return { kind: "process-killed", phrase, rows };
 }

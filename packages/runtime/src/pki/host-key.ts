@@ -2,7 +2,18 @@
  * Per-host key pairs. A private key is generated on its host and never leaves it. The public key is in the node list,
  * from which the other nodes learn it.
  */
-import { createPrivateKey, createPublicKey, diffieHellman, ECDH, generateKeyPairSync, hash, hkdfSync, type KeyObject, sign, verify } from "node:crypto";
+import {
+  createPrivateKey,
+  createPublicKey,
+  diffieHellman,
+  ECDH,
+  generateKeyPairSync,
+  hash,
+  hkdfSync,
+  type KeyObject,
+  sign,
+  verify,
+} from "node:crypto";
 import { mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { COMMON_KEY, type NodeId, QuorateError, type HeartbeatSender } from "@quorate/contracts";

@@ -132,7 +132,8 @@ export function readRunningRevision(paths: RevisionPaths): RunningRevision {
     bytes !== null || running !== null || jsonRefused || names.length > 0 || evaluatorState !== null;
   const operatorFile = hadState ? readBytes(paths.configFile) : null;
   if (operatorFile !== null) {
-    const isStoredRevision = evaluatorState !== null && evaluatorState.stored.digest === hash("sha256", operatorFile);
+    const isStoredRevision =
+      evaluatorState !== null && evaluatorState.stored.digest === hash("sha256", operatorFile);
     return found(operatorFile, "operator's file", isStoredRevision ? evaluatorState.stored : null);
   }
   throw nothingToStartFrom(paths.stateDir, conf, refused);

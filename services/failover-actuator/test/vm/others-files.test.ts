@@ -8,6 +8,8 @@ it("lists the files of other VMs, but not the VM's own, also under a forgotten n
   const textOf = (name: string) =>
     name === "lost"
       ? Promise.reject(new Error("unreadable"))
-      : Promise.resolve(`<disk><source file="/vms/${name}"/><!-- <source file="/old"/> --><source file='/vms/${name} &amp; base'/></disk>`);
+      : Promise.resolve(
+          `<disk><source file="/vms/${name}"/><!-- <source file="/old"/> --><source file='/vms/${name} &amp; base'/></disk>`,
+        );
   expect([...(await filesOfOthers("web", all, textOf))]).toEqual(["/vms/db", "/vms/db & base"]);
 });

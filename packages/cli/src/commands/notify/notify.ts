@@ -91,7 +91,9 @@ async function copyTo(
   const tested = isTested ? await shell.run("quorate notify test --json") : null;
   if (tested === null || tested.code === 0) return { changed, problem: null };
   const { receivers = [], error } = readJson(TestAnswerSchema, tested.stdout) ?? {};
-  const failures = receivers.flatMap(({ receiver, problem }) => (problem === null ? [] : `${receiver}: FAILED: ${problem}`));
+  const failures = receivers.flatMap(({ receiver, problem }) =>
+    problem === null ? [] : `${receiver}: FAILED: ${problem}`,
+  );
   const why = failures.join("; ") || error?.message || tested.stderr.trim().split("\n", 1).join("");
   return { changed, problem: `${shell.name}: has the file, but its test failed. ${why}` };
 }

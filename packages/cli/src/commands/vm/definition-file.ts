@@ -95,4 +95,3 @@ export function refuseTooLarge(what: string, bytes: number): void {
 function broken(message: string): QuorateError {
   return new QuorateError("DEFINITION_BROKEN", message, HINT);
 }
-

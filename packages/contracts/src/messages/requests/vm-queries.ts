@@ -46,9 +46,15 @@ const vmsShape = () => ({
   down: z.array(VmIdSchema).optional(),
   /** Set on the master: VMs that only their current host could start, grouped by the obstacle. */
   noOtherHost: z
-    .array(z.object({ why: z.string(),
-/** Every host that is meant to take them lacks only room. 1.1.0 does not send this. */
-lacksRoom: z.boolean().optional(), remedy: z.string().optional(), vms: z.array(VmIdSchema) }))
+    .array(
+      z.object({
+        why: z.string(),
+        /** Every host that is meant to take them lacks only room. 1.1.0 does not send this. */
+        lacksRoom: z.boolean().optional(),
+        remedy: z.string().optional(),
+        vms: z.array(VmIdSchema),
+      }),
+    )
     .optional(),
   /** Set on the master: the VMs of which another VM has a disk open. */
   diskConflicts: z.array(DiskConflictSchema).optional(),

@@ -103,7 +103,9 @@ async function send(order: RelayOrder): Promise<number> {
       // This is only asked of a server that shows a certificate instead of the key.
       checkServerIdentity: () => new Error("the target does not have the key"),
     });
-    const silence = Object.assign(new Error(`no answer from ${order.address} on TCP ${port}`), { syscall: "connect" });
+    const silence = Object.assign(new Error(`no answer from ${order.address} on TCP ${port}`), {
+      syscall: "connect",
+    });
     const timer = setTimeout(fail, HANDSHAKE_TIMEOUT_MS, silence);
     local.on("error", fail);
     remote.on("error", fail).once("secureConnect", () => {

@@ -31,5 +31,7 @@ export async function filesOfOthers(
 
 /** The paths are cloned, because V8 would keep the whole XML in memory for as long as a substring exists. */
 function filesIn(xml: string): string[] {
-  return structuredClone(elementsIn(readXml(xml), "source").flatMap((source) => attribute(source, "file") || []));
+  return structuredClone(
+    elementsIn(readXml(xml), "source").flatMap((source) => attribute(source, "file") || []),
+  );
 }
