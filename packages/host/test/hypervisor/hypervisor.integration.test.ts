@@ -18,7 +18,7 @@ import {
   parseDomainJobs,
   parseDomainStates,
 } from "../../src/hypervisor/domain-states.ts";
-import { nameOfRunning } from "../../src/hypervisor/domain-xml.ts";
+import { identityOf } from "../../src/hypervisor/domain-xml.ts";
 import { MigrationTracker } from "../../src/hypervisor/migration-tracker.ts";
 import { parseSessionStates } from "../../src/hypervisor/state-query.ts";
 import { toVirshError } from "../../src/hypervisor/virsh.ts";
@@ -264,7 +264,16 @@ describe("libvirt's output", () => {
   it("distinguishes running domains from inactive ones", () => {
     const running = "<domain type='qemu' id='3'>\n  <name>a</name>\n</domain>";
     const defined = "<domain type='qemu'>\n  <name>b</name>\n</domain>";
-    expect([running, defined].map(nameOfRunning)).toEqual(["a", null]);
+    expect([running, defined].map(identityOf)).toMatchObject([
+      { name: "a", isRunning: true },
+      { name: "b", isRunning: false },
+    ]);
+  });
+
+  it("names a domain whose metadata only libvirt can parse", () => {
+    const metadata = "<metadata>\n    <unbound:name>b</unbound:name>\n  </metadata>";
+    const xml = `<domain type='qemu' id='3'>\n  <name>R&amp;D</name>\n  <uuid>1</uuid>\n  ${metadata}\n</domain>`;
+    expect(identityOf(xml)).toEqual({ name: "R&D", uuid: "1", isRunning: true });
   });
 
   it("on failures becomes a code and a remedy, and keeps the original message", () => {
