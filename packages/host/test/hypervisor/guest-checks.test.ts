@@ -3,6 +3,9 @@ import { expect, it } from "vitest";
 import { pingAgent, setClock, signOfBackup } from "../../src/hypervisor/guest-checks.ts";
 import { type DomainCommand, toVirshError } from "../../src/hypervisor/virsh.ts";
 
+const AGENT =
+  "<devices><channel><target name='org.qemu.guest_agent.0' state='connected'/></channel></devices>";
+
 /** qemu-ga 10 says this both while the file systems are frozen, and if its configuration forbids the command. */
 const REFUSED = new Error("Command guest-get-time has been disabled: the command is not allowed");
 const SILENT = new Error("Gast-Agent antwortet nicht");
@@ -17,7 +20,7 @@ it.each([
 ])("a guest agent that %s", async (_name, time, status, isAlive, isFrozen) => {
   const answers: Record<string, string | Error | null> = {
     domjobinfo: "Job type:         None",
-    dumpxml: "<target type='virtio' name='org.qemu.guest_agent.0' state='connected'/>",
+    dumpxml: `<domain>${AGENT}</domain>`,
     domtime: time,
     "qemu-agent-command": status,
   };
@@ -39,8 +42,7 @@ it.each([
   const flags: string[] = [];
   const run = async (command: DomainCommand) => {
     const [name = "", , flag = ""] = command("uuid");
-    if (name === "dumpxml")
-      return `<clock offset='${offset}'/><target name='org.qemu.guest_agent.0' state='connected'/>`;
+    if (name === "dumpxml") return `<domain><clock offset='${offset}'/>${AGENT}</domain>`;
     if (name === "domtime") return String(flags.push(flag));
     if (system instanceof Error) throw toVirshError(name, system.message);
     return system;
