@@ -5,7 +5,6 @@ import { domainText, parseDomain } from "./parse-domain.ts";
 import { child, children, isOnWebServer } from "./disk-layers.ts";
 import { withoutErrorDefaults } from "./error-defaults.ts";
 
-
 /**
  * Returns the definition as it is stored: with a UUID, and with storage hosts given by address, as the gates need them.
  * A complete definition is returned byte for byte. A host name that does not resolve is left for `readDefinition` to
