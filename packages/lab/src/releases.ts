@@ -1,6 +1,6 @@
 /** Lab hosts that run the previous release, and their upgrade to this checkout's. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { hostDir } from "./host.ts";
 import type { Lab } from "./lab.ts";
@@ -43,6 +43,7 @@ export async function install(lab: Lab, id: number, version: Release | "checkout
     execFileSync(join(ROOT, "deploy/package/programs.sh"), [source, process.execPath]);
     // With a Node of its own, the launcher would write its cache outside the lab.
     rmSync(join(source, "node"));
+    copyFileSync(join(ROOT, "deploy/setup/run-node"), join(source, "deploy/setup/run-node"));
   } else {
     mkdirSync(source);
     unpack(version, source);
