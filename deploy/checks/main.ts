@@ -13,7 +13,7 @@ import { endPrograms, type Placement } from "./programs.ts";
 import { runRelease } from "./release.ts";
 import { readReleaseRequest, readRequest, type Request } from "./request.ts";
 import { root, runCheck, runFile } from "./run-check.ts";
-import { scheduleOf, type Slot } from "./schedule.ts";
+import { scheduleOf } from "./schedule.ts";
 import { type Outcome, summarize } from "./summary.ts";
 import type { Check } from "./table.ts";
 
@@ -34,21 +34,14 @@ async function runAll({ chosen, forVitest }: Request): Promise<Outcome[]> {
     const result = await runCheck(check, forVitest, placement);
     outcomes.push({ ...result, name, seconds: (performance.now() - startMs) / 1000 });
   };
-  const runBeside = (work: () => Promise<void>, beside: readonly Check[], isLowPriority = false) =>
-    withDeferredOutput(async (output) => {
-      const runInOrder = async () => {
-        for (const each of beside) await run(each, { output, isLowPriority });
-      };
-      await Promise.all([work(), runInOrder()]);
-    });
-  const runSlots = async (slots: readonly Slot[]) => {
-    for (const { check, beside } of slots) await runBeside(() => run(check, { output: "inherit" }), beside);
+  const runInOrder = async (checks: readonly Check[], placement: Placement = { output: "inherit" }) => {
+    for (const check of checks) await run(check, placement);
   };
 
   const { background, duringSetup, shared, alone } = scheduleOf(chosen);
   const preparing = prepare(chosen);
   const runForeground = async () => {
-    await runSlots(duringSetup);
+    await runInOrder(duringSetup);
     const waitStartMs = performance.now();
     const preparation = await preparing;
     obstacles = preparation.obstacles;
@@ -57,11 +50,14 @@ async function runAll({ chosen, forVitest }: Request): Promise<Outcome[]> {
       const seconds = (performance.now() - waitStartMs) / 1000;
       outcomes.push({ name: "set-up", passed: 0, failures: failure === undefined ? [] : [failure], seconds });
     }
-    await runSlots(shared);
+    await runInOrder(shared);
   };
   // Beside unit tests alone there is no lease to protect, and equal shares keep every core busy until the end.
-  await runBeside(runForeground, background, shared.length > 0);
-  await runSlots(alone);
+  const isLowPriority = shared.length > 0;
+  await withDeferredOutput(async (output) => {
+    await Promise.all([runForeground(), runInOrder(background, { output, isLowPriority })]);
+  });
+  await runInOrder(alone);
   return outcomes;
 }
 

@@ -1,4 +1,4 @@
-// Every check. One without `isBackground`, `toleratesLoad` or `runsBeside` runs alone; schedule.ts has the order.
+// Every check. One without `isBackground` or `toleratesLoad` runs alone; schedule.ts has the order.
 import { join } from "node:path";
 
 /** `npm run test:quick` runs "quick", `npm test` adds "standard", and `npm run test:system` runs "system". */
@@ -30,11 +30,6 @@ type CheckBase = {
   /** A check "on request" runs only in `npm run test:release`, or when `--only` names it. */
   readonly suite: (typeof SUITES)[number] | "on request";
   readonly needs?: readonly Prerequisite[];
-  /**
-   * If the named check is chosen too, this one runs at the same time. Neither may assert wall-clock time, and their
-   * leases must outlast the other's load.
-   */
-  readonly runsBeside?: string;
   /** The check only computes, so it can use the CPU time that the checks with `toleratesLoad` leave over. */
   readonly isBackground?: true;
   /** The check asserts no wall-clock time, and its leases outlast the load of a background check. */
@@ -84,10 +79,9 @@ export const checks: readonly Check[] = [
     kind: "program",
     name: "lint",
     suite: "quick",
-    isBackground: true,
-    description: "oxlint with types: promises, imports, the purity of the cores",
-    command: ["oxlint", "--type-aware", "--format=stylish"],
-    timeoutMs: 20 * minuteMs,
+    description: "oxlint without types: imports, the purity of the cores",
+    command: ["oxlint", "--format=stylish"],
+    timeoutMs: 2 * minuteMs,
   },
   {
     kind: "program",
@@ -147,9 +141,18 @@ export const checks: readonly Check[] = [
     timeoutMs: 2 * minuteMs,
   },
   {
+    kind: "program",
+    name: "typed-lint",
+    suite: "system",
+    isBackground: true,
+    description: "oxlint with types: promises, exhaustive switches, deprecated calls",
+    command: ["oxlint", "--type-aware", "--format=stylish"],
+    timeoutMs: 30 * minuteMs,
+  },
+  {
     kind: "tests",
     name: "simulation",
-    suite: "standard",
+    suite: "system",
     isBackground: true,
     description: "simulated clusters: the scenarios, and random faults with fixed seeds",
     env: compileCache,
@@ -180,7 +183,7 @@ export const checks: readonly Check[] = [
   {
     kind: "tests",
     name: "integration",
-    suite: "standard",
+    suite: "system",
     needs: ["programs"],
     description: "tests with real processes and sockets, in parallel",
     env: compileCache,
@@ -189,7 +192,7 @@ export const checks: readonly Check[] = [
   {
     kind: "tests",
     name: "privileged",
-    suite: "standard",
+    suite: "system",
     needs: ["root", "programs", "machines"],
     toleratesLoad: true,
     description: "integration tests that need root for namespaces and mounts, in parallel",
@@ -233,8 +236,7 @@ export const checks: readonly Check[] = [
   {
     kind: "tests",
     name: "containers",
-    suite: "system",
-    toleratesLoad: true,
+    suite: "on request",
     needs: ["root", "programs", "machines", "containers"],
     description: "deploy/compose as its page says, on three hosts with Debian's Docker",
     timeoutMs: 20 * minuteMs,
@@ -242,18 +244,16 @@ export const checks: readonly Check[] = [
   {
     kind: "tests",
     name: "qemu",
-    suite: "system",
+    suite: "on request",
     needs: ["root", "programs", "machines"],
-    runsBeside: "containers",
     description: "tests with a real libvirt or QEMU, but without a cluster",
     timeoutMs: 16 * minuteMs,
   },
   {
     kind: "tests",
     name: "emulated",
-    suite: "system",
+    suite: "on request",
     needs: ["root", "programs", "machines", "hosts", "emulated"],
-    runsBeside: "containers",
     description:
       "one failover each on NFS, a SAN and a replicated disk, by their drivers, on Debian's own kernel",
     timeoutMs: 25 * minuteMs,

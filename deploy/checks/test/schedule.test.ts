@@ -1,16 +1,15 @@
 import { expect, test } from "vitest";
-import { scheduleOf, type Slot } from "../schedule.ts";
-import { checks } from "../table.ts";
+import { scheduleOf } from "../schedule.ts";
+import { type Check, checks } from "../table.ts";
 
-const namesOf = (slots: readonly Slot[]) =>
-  slots.map(({ check, beside }) => [check, ...beside].map(({ name }) => name));
+const namesOf = (some: readonly Check[]) => some.map(({ name }) => name);
 
 function schedule(...names: string[]) {
   const { background, duringSetup, shared, alone } = scheduleOf(
     checks.filter(({ name }) => names.includes(name)),
   );
   return {
-    background: background.map(({ name }) => name),
+    background: namesOf(background),
     duringSetup: namesOf(duringSetup),
     shared: namesOf(shared),
     alone: namesOf(alone),
@@ -21,27 +20,25 @@ test("every check is scheduled exactly once", () => {
   const names = checks.map(({ name }) => name);
   expect(
     Object.values(schedule(...names))
-      .flat(2)
+      .flat()
       .toSorted(),
   ).toEqual(names.toSorted());
 });
 
 test("background checks share the computer only with checks that tolerate load", () => {
-  expect(
-    schedule("lint", "unit", "simulation", "smoke", "lab", "vms", "hosts", "containers", "qemu"),
-  ).toEqual({
-    background: ["lint", "simulation"],
-    duringSetup: [["unit"]],
-    shared: [["vms"], ["containers", "qemu"]],
-    alone: [["smoke"], ["lab"], ["hosts"]],
+  expect(schedule("types", "unit", "simulation", "smoke", "privileged", "hosts")).toEqual({
+    background: ["types", "simulation"],
+    duringSetup: ["unit"],
+    shared: ["privileged"],
+    alone: ["smoke", "hosts"],
   });
 });
 
-test("a check keeps its own place if nothing is chosen that it could run beside", () => {
-  expect(schedule("simulation", "lab", "qemu")).toEqual({
+test("a background check runs first if nothing is chosen that it could run beside", () => {
+  expect(schedule("simulation", "smoke")).toEqual({
     background: [],
-    duringSetup: [["simulation"]],
+    duringSetup: ["simulation"],
     shared: [],
-    alone: [["lab"], ["qemu"]],
+    alone: ["smoke"],
   });
 });
