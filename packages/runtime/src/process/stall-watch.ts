@@ -8,10 +8,12 @@ const STALL_US = 250_000;
 const WAIT_US = 100_000;
 /** The scheduler's statistics are sampled at this interval, to have a baseline from before a stall. */
 const READING_EVERY_US = 1_000_000;
-/** The fraction of a stall that waiting for a CPU, or running, must cover to count as its cause. */
+/** A busy process takes readings during a stall too, so those of the last two minutes are kept. */
+const KEPT_READINGS = 120;
+/** The fraction of a stall that waiting for a CPU and running must cover together to count as its cause. */
 const CAUSE_FRACTION = 0.5;
 
-interface Reading {
+export interface Reading {
   atUs: number;
   /** The time that the process has spent on a CPU, and waiting for one, since it started. */
   ranUs: number;
@@ -26,14 +28,18 @@ interface Reading {
 export class StallWatch {
   readonly #onStall: (reason: Reason) => void;
   readonly #onWait: ((forUs: number) => void) | undefined;
-  #baseline: Reading | null = read();
+  readonly #read: () => Reading | null;
+  /** The oldest comes first. */
+  readonly #readings: Reading[] = [];
 
   /**
    * `onWait` receives every wait for a CPU of at least `WAIT_US`, including those too short to be reported as stalls.
    */
-  constructor(onStall: (reason: Reason) => void, onWait?: (forUs: number) => void) {
+  constructor(onStall: (reason: Reason) => void, onWait?: (forUs: number) => void, read = readScheduler) {
     this.#onWait = onWait;
     this.#onStall = onStall;
+    this.#read = read;
+    this.#takeReading();
   }
 
   /**
@@ -47,12 +53,13 @@ export class StallWatch {
   /** Handles a delay that the caller has measured itself. */
   stalled(lateUs: number): void {
     if (lateUs < WAIT_US) return this.refreshBaseline();
-    const before = this.#baseline;
-    const now = read();
-    this.#baseline = now;
-    const waitedUs = before === null || now === null ? 0 : now.waitedUs - before.waitedUs;
-    const ranUs = before === null || now === null ? 0 : now.ranUs - before.ranUs;
-    const hasWaited = waitedUs >= lateUs * CAUSE_FRACTION;
+    const now = this.#takeReading();
+    const startUs = (now?.atUs ?? 0) - lateUs;
+    const before = this.#readings.findLast(({ atUs }) => atUs <= startUs) ?? this.#readings[0];
+    const waitedUs = before === undefined || now === null ? 0 : now.waitedUs - before.waitedUs;
+    const ranUs = before === undefined || now === null ? 0 : now.ranUs - before.ranUs;
+    const wasRunnable = waitedUs + ranUs >= lateUs * CAUSE_FRACTION;
+    const hasWaited = wasRunnable && waitedUs >= Math.min(ranUs, lateUs * CAUSE_FRACTION);
     if (hasWaited) this.#onWait?.(lateUs);
     if (lateUs < STALL_US) return;
     const seconds = (us: number) => `${(us / 1e6).toFixed(1)} s`;
@@ -60,7 +67,7 @@ export class StallWatch {
     if (hasWaited) {
       const message = `This process did not run for ${seconds(lateUs)}: it waited for a CPU; the host is overloaded.`;
       this.#onStall({ code: "PROCESS_STARVED", message, facts });
-    } else if (ranUs >= lateUs * CAUSE_FRACTION) {
+    } else if (wasRunnable) {
       const message = `This process was busy with one task for ${seconds(lateUs)} and did nothing else.`;
       this.#onStall({ code: "PROCESS_BUSY", message, facts });
     } else {
@@ -71,7 +78,14 @@ export class StallWatch {
 
   /** Refreshes the baseline. A caller without a regular timer should call this about once a second. */
   refreshBaseline(): void {
-    if (monotonicUs() - (this.#baseline?.atUs ?? 0) >= READING_EVERY_US) this.#baseline = read();
+    if (monotonicUs() - (this.#readings.at(-1)?.atUs ?? 0) >= READING_EVERY_US) this.#takeReading();
+  }
+
+  #takeReading(): Reading | null {
+    const reading = this.#read();
+    if (reading !== null) this.#readings.push(reading);
+    if (this.#readings.length > KEPT_READINGS) this.#readings.shift();
+    return reading;
   }
 }
 
@@ -79,7 +93,7 @@ export class StallWatch {
  * Reads the statistics of the main thread, which runs the cores. Returns null if the kernel has no scheduler
  * statistics.
  */
-function read(): Reading | null {
+function readScheduler(): Reading | null {
   try {
     const [ran, waited] = readFileSync("/proc/self/schedstat", "utf8").split(" ").map(Number);
     if (ran === undefined || waited === undefined) return null;
