@@ -12,10 +12,14 @@ const testFiles = (suffix: string) => [`{packages,services,deploy}/*/test/**/*${
 /** vitest's default of one second would be a bound on wall-clock time. This timeout only catches hangs. */
 const patientPolls = { expect: { poll: { timeout: 30_000 } } };
 
+/** Node runs the TypeScript itself. Vite's module runner loads more slowly, and turns each use of an import into a call. */
+const nativeModules = { experimental: { viteModuleRunner: false, nodeLoader: false } };
+
 /** These tests mostly wait for a lease to end or a process to start, so there are more workers than cores. */
 const parallel = {
   ...patientPolls,
-  maxWorkers: availableParallelism() + 1,
+  ...nativeModules,
+  maxWorkers: availableParallelism() + 2,
   testTimeout: 60_000,
   hookTimeout: 20_000,
   setupFiles: [setupFile("fixed-seed.ts")],
@@ -34,8 +38,7 @@ const pure = {
   maxWorkers: availableParallelism(),
   // Files share a process, so that a module is loaded and optimised once.
   isolate: false,
-  // Node runs the TypeScript itself. Vite's module runner turns each use of an import into a call, which slows simulations.
-  experimental: { viteModuleRunner: false, nodeLoader: false },
+  ...nativeModules,
   setupFiles: [setupFile("fixed-seed.ts"), setupFile("pure-setup.ts")],
   testTimeout: 120_000,
   hookTimeout: 60_000,
