@@ -21,8 +21,9 @@ test("CI runs what `npm test` and `npm run test:system` run, and that is every c
   const script = readFileSync(new URL("../../../.ci/run", import.meta.url), "utf8");
   const line = /npm test --silent -- (.*)$/m.exec(script)?.[1] ?? "";
   expect(request(line).isStrict).toBe(true);
-  expect(new Set(names(line))).toEqual(new Set([...names(""), ...names("--suite system")]));
+  expect(names(line)).toEqual([...names(""), ...names("--suite system")]);
   expect(checks.filter(({ name }) => !names(line).includes(name))).toMatchObject([
+    { name: "vms" },
     { name: "containers" },
     { name: "qemu" },
     { name: "emulated" },

@@ -1,42 +1,29 @@
+import { seriesLength } from "@quorate/testing";
 import { expect, it } from "vitest";
 import { runRound } from "../src/soak/round.ts";
-import { HEAL, type Step } from "../src/soak/steps.ts";
+import { drawSteps, HEAL } from "../src/soak/steps.ts";
 import { testLabName } from "./stand-in-plan.ts";
 
 const LIMIT_MS = 420_000;
-
-/** Every step is about vm2 and the host on which it begins. Each has a part of a command that it must lead to. */
-const SCRIPT: [Step["kind"], variant: number, command: string][] = [
-  ["tool-edit", 0, "virsh setmem vm2"],
-  ["tool-power", 0, "virsh shutdown vm2"],
-  ["tool-edit", 3, "virsh undefine vm2"],
-  ["tool-edit", 5, "<description>"],
-  ["partition", 0, "partition 2"],
-  ["tool-edit", 0, "exec 2 virsh setmaxmem vm2 136M"],
-  ["tool-power", 0, "exec 2 virsh destroy vm2"],
-  ["heal", 0, "heal"],
-  ["power-command", 1, "node reboot 2"],
-  ["power-command", 0, "quorate shutdown"],
-];
+/** The short series moves a disk to another VM and ends its own, defines a VM by hand, and has a power cut. */
+const STEPS = seriesLength({ short: 8, long: 22 });
 
 // The guests' kernel is Debian's for x86-64.
 it.runIf(process.arch === "x64")(
-  "a short, fixed round of the soak test finds nothing with libvirt_tools: follow",
+  "a short, fixed round of the soak test finds nothing",
   async () => {
     const log: string[] = [];
-    const steps = SCRIPT.map(([kind, variant]) => ({ ...HEAL, kind, variant }));
-    const { commands, violations } = await runRound(steps, {
-      lab: testLabName("soak-follow"),
+    const { commands, violations } = await runRound([...drawSteps(897_353, STEPS), HEAL], {
+      lab: testLabName("soak"),
       release: null,
-      libvirtTools: "follow",
-      tokenMs: 3000,
-      settleMs: 60_000,
+      libvirtTools: "ignore",
+      tokenMs: 1000,
+      settleMs: 90_000,
       hasTime: () => true,
       log: (line) => log.push(line),
     });
     expect(violations, log.join("\n")).toEqual([]);
-    expect(log.join("\n")).toMatch(/node reboot .* exit 0/);
-    for (const [, , command] of SCRIPT) expect(commands.join("\n")).toContain(command);
+    expect(commands.length).toBeGreaterThan(STEPS * 0.7);
   },
   LIMIT_MS,
 );

@@ -66,10 +66,13 @@ describe("two hosts with power devices, and no third vote", { timeout: 2 * LIMIT
     await product.until(other, ({ configuration }) => configuration.committed);
   });
 
-  it.runIf(HAS_GUESTS)("the survivor runs the VM, and commits a command through the configuration", async () => {
-    await untilListed({ node: other, state: "running" });
-    await product.shell(other, "quorate vm policy vm1 --prio 9");
-    expect(await product.shell(other, "quorate config log -n 1")).toContain("latest VM command");
-    await untilListed({ prio: 9 });
-  });
+  it.runIf(HAS_GUESTS)(
+    "the survivor runs the VM, and commits a command through the configuration",
+    async () => {
+      await untilListed({ node: other, state: "running" });
+      await product.shell(other, "quorate vm policy vm1 --prio 9");
+      expect(await product.shell(other, "quorate config log -n 1")).toContain("latest VM command");
+      await untilListed({ prio: 9 });
+    },
+  );
 });
