@@ -1,6 +1,6 @@
 /**
  * libvirt calls no hook when a disk is attached, and QEMU cannot change a device's error policy afterwards. So a VM's
- * process gets `stop` as the default for the devices that it does not have yet (ADR 109).
+ * process gets `stop` as the default for the devices that it does not have yet (ADR 92).
  */
 import type { Document, Element } from "@xmldom/xmldom";
 import { child } from "./disk-layers.ts";

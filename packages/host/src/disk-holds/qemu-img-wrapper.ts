@@ -1,4 +1,4 @@
-/** Installs and serves the program that libvirt's daemon runs in the place of qemu-img (ADR 80). */
+/** Installs and serves the program that libvirt's daemon runs in the place of qemu-img (ADR 79). */
 import { chmod, constants } from "node:fs/promises";
 import { join } from "node:path";
 import { quotedForShell } from "@quorate/contracts";

@@ -1,7 +1,7 @@
 import { BARE_FIN_RULES } from "./network-ruleset.ts";
 
 /**
- * The part of the inet table that ties all IP traffic of a VM's process to the lease, wherever it goes (ADR 47). Users in
+ * The part of the inet table that ties all IP traffic of a VM's process to the lease, wherever it goes (ADR 16). Users in
  * `leased` send only while their gate is open.
  *
  * The socket of a killed process has no user, but the kernel goes on sending what it had queued. So the kernel itself notes

@@ -1,4 +1,4 @@
-/** Synchronous copies, whose mapping drops flushes (ADR 96). */
+/** Synchronous copies, whose mapping drops flushes (ADR 64). */
 import type { Member } from "./cores.ts";
 import { MIB, MINOR, type PairPlan, PowerCutPair, RUN } from "./pair.ts";
 import { hasResyncedFully } from "./scenarios.ts";

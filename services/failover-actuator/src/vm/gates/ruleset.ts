@@ -289,7 +289,7 @@ export class GateRuleset {
       .flatMap((key) => storage.get(key) ?? [])
       // An endpoint inside a storage network is covered by that network's rule, which allows for users other than VMs.
       .filter((endpoint) => !isWithin(endpoint, networks))
-      // The rule would cut the kernel off from its LUNs. The lease still covers every connection of a VM (ADR 47).
+      // The rule would cut the kernel off from its LUNs. The lease still covers every connection of a VM (ADR 16).
       .filter((endpoint) => !this.#isKernelPortal(endpoint));
     const libvirtUser = networks.length === 0 ? undefined : libvirtAccount().user;
     const admittedUsers = this.#admitsLibvirtUser ? [libvirtAccount().user] : [];
