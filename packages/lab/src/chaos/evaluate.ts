@@ -88,19 +88,27 @@ export function valuesOf(allows: AllowedReaction, observed: SampleObservations):
   };
 }
 
-/** The targets that apply to every fault. */
-const ALWAYS: readonly Target[] = [
-  ...["dual_ms", "spurious", "unconverged", "replay_differences", "replay_failures", "crashes"],
-  // These apply to labs with guests.
-  ...["double_starts", "lost_writes", "guests_not_back"],
-].map((value) => ({ value, limit: 0 }));
+/** These values are measured only if the nodes' recordings are replayed. */
+const OF_REPLAY = ["replay_differences", "replay_failures", "crashes"];
+const GUEST_SAFETY = ["double_starts", "lost_writes", "guests_not_back"];
+/** These values are measured only in a lab with guests. */
+const OF_GUESTS = [...GUEST_SAFETY, "guest_silence_ms", "guest_restarts"];
 
-/** Describes each target that the sample missed. */
+/** The targets that apply to every fault. */
+const ALWAYS: readonly Target[] = ["dual_ms", "spurious", "unconverged", ...OF_REPLAY, ...GUEST_SAFETY].map(
+  (value) => ({ value, limit: 0 }),
+);
+
+function isExpectedIn({ replay, hasGuests }: ChaosSample, value: string): boolean {
+  if (OF_REPLAY.includes(value)) return replay !== null;
+  return hasGuests || !OF_GUESTS.includes(value);
+}
+
+/** Describes each target that the sample missed. A value that should have been measured and was not is a miss. */
 export function missedBy(fault: Fault, sample: ChaosSample): string[] {
-  const missed: string[] = [];
-  for (const { value, limit } of [...ALWAYS, ...fault.targets]) {
-    const measured = sample.values[value] ?? 0;
-    if (measured > limit) missed.push(`${value} ${Math.round(measured)} > ${limit}`);
-  }
-  return missed;
+  return [...ALWAYS, ...fault.targets].flatMap(({ value, limit }) => {
+    const measured = sample.values[value] ?? Number.NaN;
+    if (Number.isNaN(measured)) return isExpectedIn(sample, value) ? `${value} not measured` : [];
+    return measured > limit ? `${value} ${Math.round(measured)} > ${limit}` : [];
+  });
 }

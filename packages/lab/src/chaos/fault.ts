@@ -77,6 +77,7 @@ export const ChaosSampleSchema = SampleSchema.extend({
     toMs: z.number(),
     details: z.array(z.string()),
   }),
+  hasGuests: z.boolean(),
   before: ConvergedSchema,
   /** Null if the cluster did not converge in time. */
   after: ConvergedSchema.nullable(),

@@ -61,6 +61,7 @@ export async function takeSample(
       toMs: injection.toMs,
       details: injection.details,
     },
+    hasGuests: guests !== null,
     before,
     after: settled?.state ?? null,
     holders: report.holders,

@@ -21,12 +21,15 @@ function faultOf(name: string): Fault {
   return fault;
 }
 
+const NOTHING_WRONG = { dual_ms: 0, spurious: 0, unconverged: 0, lost_ms: 0, stale_answers: 0 };
+
 function sampleOf(values: Record<string, number>): ChaosSample {
   return {
     label: "node-4",
     load: 1,
-    values: { vip_gap_ms: 5, lateness_ms: 1, recovery_ms: 100, ...values },
+    values: { ...NOTHING_WRONG, vip_gap_ms: 5, lateness_ms: 1, recovery_ms: 100, ...values },
     injected: { fault: "x", node: 4, fromMs: 0, toMs: 1, details: [] },
+    hasGuests: false,
     before: BEFORE,
     after: BEFORE,
     holders: [],
@@ -120,6 +123,15 @@ describe("missed targets", () => {
     expect(missedBy(faultOf("freeze-2s-master"), sampleOf({ stale_answers: 1 }))).toHaveLength(1);
   });
 
+  it("include each value that should have been measured and was not", () => {
+    const loss = faultOf("loss-30");
+    const fine = sampleOf({});
+    const { dual_ms: _dual, lost_ms: _lost, ...values } = fine.values;
+    expect(missedBy(loss, { ...fine, values })).toEqual(["dual_ms not measured", "lost_ms not measured"]);
+    expect(missedBy(loss, sampleOf({ spurious: Number.NaN }))).toEqual(["spurious not measured"]);
+    expect(missedBy(loss, { ...fine, hasGuests: true })).toContain("lost_writes not measured");
+  });
+
   it("appear in the row, and samples with a late observer still count", () => {
     const fault = faultOf("kill-membership-master");
     const fine = sampleOf({});
@@ -177,7 +189,7 @@ describe("the recordings of a sample", () => {
   it("are counted in the row, and a difference or crash is a miss even during a stall", () => {
     const fault = faultOf("kill-membership-master");
     const of = (equal: number, values: Record<string, number> = {}): ChaosSample => ({
-      ...sampleOf(values),
+      ...sampleOf({ replay_differences: 0, replay_failures: 0, crashes: 0, ...values }),
       replay: { nodes: 3, equal, steps: 99, differences: [], failures: [], crashes: [] },
     });
     const row = rowOf(fault, [of(3), of(3), sampleOf({})]);
