@@ -23,7 +23,6 @@ const commands: Readonly<Record<string, Command>> = {
   chaos: { file: "packages/lab/src/chaos.ts", needsRoot: true },
   soak: { file: "packages/lab/src/soak.ts", needsRoot: true, vms: true },
   "sim:scenarios": { file: "packages/sim/src/scenario/main.ts", needsRoot: false },
-  "sim:adaptive": { file: "packages/sim/src/adaptive/main.ts", needsRoot: false },
   "bench:failover": { file: "packages/lab/src/bench-failover.ts", needsRoot: true },
   "bench:console": { file: "packages/console/bench/main.ts", needsRoot: true },
   "bench:vms": { file: "packages/lab/src/bench-vms.ts", needsRoot: true, vms: true },

@@ -2,7 +2,7 @@
 // computer affects both. User-Mode Linux cannot use the processor's AES instructions.
 // Usage, as root after `npm run setup -- --emulated`: node packages/lab/bench/replicated-encryption.ts [ROUNDS]
 import { aligned } from "../src/bench/align-columns.ts";
-import { median } from "../src/emulated/bench/figure.ts";
+import { median } from "../src/bench/statistics.ts";
 import { ID, MIB, PowerCutPair } from "../test/storage/power-cuts/pair.ts";
 import { setEncryption, untilClear, untilRequired } from "../test/storage/power-cuts/wire.ts";
 

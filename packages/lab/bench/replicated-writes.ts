@@ -2,7 +2,7 @@
 // that a slow minute of the computer affects both. It exits with 1 if a target is missed.
 // Usage, as root after `npm run setup -- --emulated`: node packages/lab/bench/replicated-writes.ts [FLUSH_MS] [ROUNDS]
 import { aligned } from "../src/bench/align-columns.ts";
-import { median } from "../src/emulated/bench/figure.ts";
+import { median } from "../src/bench/statistics.ts";
 import { DATA_GIB, type UserModeHost } from "../src/user-mode/user-mode-host.ts";
 import { ID, MIB, PowerCutPair } from "../test/storage/power-cuts/pair.ts";
 

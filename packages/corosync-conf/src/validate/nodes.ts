@@ -279,7 +279,7 @@ function checkSomeoneMayLead(nodes: readonly LocatedNode[], findings: Findings):
   );
 }
 
-/** The largest cluster that has been tested (docs/evidence/chaos.md). */
+/** The largest cluster that has been tested (docs/evidence/figures.md). */
 const NODES_TESTED = 32;
 
 function checkSize(nodes: readonly LocatedNode[], findings: Findings): void {

@@ -11,16 +11,15 @@ import type { VmBench } from "./vm-bench.ts";
 const LIMIT_MS = 180_000;
 const DIRECTORY = "/var/lib/quorate-guests";
 
-/** `atOnce` is the `starts_per_node`. Null means no limit. */
-export function takeRecovery(count: number, atOnce: number | null) {
+export function takeRecovery(count: number) {
   const names = Array.from({ length: count }, (_, index) => `tiny${index + 1}`);
   return async (bench: VmBench, round: number): Promise<Sample> => {
     await bench.waitForFullView();
     // This host stays drained, so that all VMs go to the same one.
     const [spare = 0, ...others] = bench.ids;
     const [lost = 0, target = 0] = round % 2 === 0 ? others : others.toReversed();
-    if (((await readVms(bench.lab, spare)) ?? []).length === 0) await setUp(bench, spare, names, atOnce);
-    const bareMs = await timeBare(bench, target, names, atOnce ?? count);
+    if (((await readVms(bench.lab, spare)) ?? []).length === 0) await setUp(bench, spare, names);
+    const bareMs = await timeBare(bench, target, names);
     await bench.shell(spare, `quorate node drain ${target} && quorate vm start --all`);
     await untilAll(bench, spare, "running");
     await bench.shell(spare, `quorate node undrain ${target}`);
@@ -34,7 +33,7 @@ export function takeRecovery(count: number, atOnce: number | null) {
 }
 
 /** The VMs have no disk, so they can run anywhere, and no guest, so they are not given time to shut down. */
-async function setUp(bench: VmBench, spare: number, names: readonly string[], atOnce: number | null) {
+async function setUp(bench: VmBench, spare: number, names: readonly string[]) {
   const write = (name: string, index: number) => {
     const xml = tinyDomainXml(name, index).replace(/<disk .*<\/disk>/s, "");
     writeFileSync(join(guestImageDirectory(bench.lab.record()), `${name}.xml`), xml);
@@ -43,8 +42,7 @@ async function setUp(bench: VmBench, spare: number, names: readonly string[], at
     write(name, index);
     write(`bare-${name}`, 128 + index);
   }
-  const keys = `\\nshutdown_grace: 0${atOnce === null ? "" : `\\nstarts_per_node: ${atOnce}`}`;
-  const edit = `s/^machines {/&${keys}/; s/vcpu_percent: .*/vcpu_percent: 5000/`;
+  const edit = "s/^machines {/&\\nshutdown_grace: 0/; s/vcpu_percent: .*/vcpu_percent: 5000/";
   await bench.shell(
     spare,
     `quorate config show | sed '${edit}' > /tmp/new.conf && quorate config apply /tmp/new.conf &&
@@ -52,9 +50,9 @@ async function setUp(bench: VmBench, spare: number, names: readonly string[], at
   );
 }
 
-async function timeBare(bench: VmBench, host: number, names: readonly string[], atOnce: number) {
+async function timeBare(bench: VmBench, host: number, names: readonly string[]) {
   const each = (command: string) =>
-    `printf 'bare-%s\\n' ${names.join(" ")} | xargs -P ${atOnce} -I % ${command}`;
+    `printf 'bare-%s\\n' ${names.join(" ")} | xargs -P ${names.length} -I % ${command}`;
   // The first start after a boot is slower, and Quorate does not pay for that either.
   await bench.shell(host, `virsh -q create ${DIRECTORY}/bare-tiny1.xml && virsh -q destroy bare-tiny1`);
   const now = "date +%s%3N";

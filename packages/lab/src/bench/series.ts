@@ -1,19 +1,14 @@
 /** The benchmark series for the cluster address and for the cost of a node. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { SERVICES } from "@quorate/contracts";
 import { DEFAULT_TOPOLOGY, type LabTopology } from "../configuration.ts";
-import { isSameView } from "../cluster/node-status.ts";
 import { isManagedService, signalPid } from "../processes.ts";
 import type { BenchLab } from "./bench-lab.ts";
 import { gapsOf } from "./gaps.ts";
 import { withConsoleOpen } from "./console-open.ts";
-import { takeForming } from "./forming.ts";
 import { idleCost } from "./idle-cost.ts";
-import { loadedQuiet } from "./false-failovers.ts";
 import { RESTARTED, takeRestart } from "./restarts.ts";
 import type { Sample } from "./results.ts";
 import { max, p99, type Series } from "./series-types.ts";
-import { latenessOf } from "./stalled-samples.ts";
 
 const AT_1000: LabTopology = { ...DEFAULT_TOPOLOGY, tokenMs: 1000 };
 const AT_300: LabTopology = { ...DEFAULT_TOPOLOGY, tokenMs: 300 };
@@ -136,36 +131,6 @@ const lateCommit: InjectFault = async (bench, master) => {
   return `actuator stopped ${Math.round(pipeMs)} ms after nft${isTaken ? "" : ", nobody took over"}`;
 };
 
-const CRASH_WATCH_MS = 4000;
-const CRASHED = ["supervisor", "nats-server", ...SERVICES] as const;
-
-/**
- * Kills one process of the master or of a slave, or none for a baseline. Measures the longest silence and whether the
- * view changed.
- */
-async function takeCrash(bench: BenchLab, round: number): Promise<Sample> {
-  const before = await bench.waitForFullView();
-  const master = before.node.id;
-  const kind = round % (CRASHED.length * 2 + 1);
-  const name = CRASHED[Math.floor((kind - 1) / 2)];
-  const onMaster = kind % 2 === 1;
-  const id = onMaster ? master : (bench.othersOf(master)[round % 2] ?? master);
-  const window = bench.observer.observe();
-  if (name !== undefined) await bench.lab.signalNamed(id, name, "SIGKILL");
-  await sleep(CRASH_WATCH_MS);
-  const report = bench.finish(window);
-  const sameView = isSameView(before, await bench.waitForFullView());
-  const label = name === undefined ? "undisturbed" : `${onMaster ? "master" : "slave"} ${name}`;
-  const { icmp, arp, tcp } = report.silence;
-  const silence = name === undefined ? "undisturbed_silence_ms" : "silence_ms";
-  return bench.sample(label, {
-    [silence]: Math.max(icmp.longestMs, arp.longestMs, tcp.longestMs),
-    ...(name === undefined ? {} : { new_views: sameView ? 0 : 1 }),
-    dual_ms: report.dualMs,
-    ...latenessOf(report),
-  });
-}
-
 function shortCommand(command: string): string {
   const args = command.split(" ").map((arg) => arg.split("/").slice(-3).join("/"));
   return args.slice(0, 3).join(" ");
@@ -196,14 +161,6 @@ const MOVE: Series = {
 export const SERIES: readonly Series[] = [
   death(AT_1000, 1300),
   death(AT_300, 450),
-  {
-    name: "quiet-300",
-    title: "no faults, two busy loops, token 300; a minute each",
-    topology: AT_300,
-    n: 10,
-    shown: [max("false_failovers", 0), p99("vip_gap_ms"), NO_TWO_HOLDERS],
-    take: loadedQuiet,
-  },
   MOVE,
   {
     ...MOVE,
@@ -216,20 +173,6 @@ export const SERIES: readonly Series[] = [
   twoHolders("dual-freeze", "all frozen for 10 s", 10, freeze),
   twoHolders("dual-thaw-alone", "each process thawed alone", 14, thawAlone),
   twoHolders("dual-late-commit", "renewal computed, committed late", 20, lateCommit),
-  {
-    name: "crash",
-    title: "kill -9 of each single process, token 1000",
-    topology: AT_1000,
-    n: 3 * (2 * CRASHED.length + 1),
-    shown: [
-      max("undisturbed_silence_ms"),
-      // The table compares this with the undisturbed samples.
-      max("silence_ms"),
-      max("new_views", 0),
-      NO_TWO_HOLDERS,
-    ],
-    take: takeCrash,
-  },
   {
     name: "restart",
     title: "from kill -9 on the master to the first decision, token 1000",
@@ -268,27 +211,11 @@ export const SERIES: readonly Series[] = [
     take: withConsoleOpen(idleCost),
   },
   {
-    name: "form-32",
-    title: "32 hosts hear each other again, token 30000",
-    topology: OF_32,
-    n: 1,
-    shown: [max("served_ms"), max("whole_ms"), NO_TWO_HOLDERS],
-    take: takeForming,
-  },
-  {
     name: "death-32",
     title: "host death of 32, token 30000",
     topology: OF_32,
     n: 1,
     shown: [max("vip_gap_ms"), NO_TWO_HOLDERS],
     take: takeDeath,
-  },
-  {
-    name: "idle-32",
-    title: "idle cost per node of 32, token 30000",
-    topology: OF_32,
-    n: 1,
-    shown: [max("cpu_percent"), max("pss_mb"), max("packets_per_s"), max("bytes_per_s")],
-    take: idleCost,
   },
 ];

@@ -12,3 +12,7 @@ export function summarize(values: readonly number[]): Summary | null {
 export function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
 }
+
+export function median(values: readonly number[]): number {
+  return summarize(values)?.median ?? Number.NaN;
+}

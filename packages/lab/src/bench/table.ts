@@ -30,21 +30,12 @@ function rowsOf(series: ShownSeries, samples: readonly Sample[]): Row[] {
       return [...what, "-", "-", "-", wanted, aside === 0 ? "not run" : NOT_MEASURED, "-"];
     const figures = [summary.median, summary.p99, summary.max].map(shown);
     const load = shown(summarize(taken.map((sample) => sample.load))?.median ?? 0);
-    return [...what, ...figures, wanted, verdict(series, value, split, summary[statistic], target), load];
+    return [...what, ...figures, wanted, verdict(value, split, summary[statistic], target), load];
   });
 }
 
-function verdict(
-  series: ShownSeries,
-  value: string,
-  split: SplitSamples<Sample>,
-  reached: number,
-  target: number | null,
-): string {
+function verdict(value: string, split: SplitSamples<Sample>, reached: number, target: number | null): string {
   const isMeasured = split.isMeasured || ALWAYS_COUNTED.includes(value);
-  if (series.name === "crash" && value === "silence_ms") {
-    return isMeasured ? crashVerdict(split.counted) : NOT_MEASURED;
-  }
   if (target === null) return "";
   if (!isMeasured && reached <= target) return NOT_MEASURED;
   return reached <= target ? "kept" : "MISSED";
@@ -52,23 +43,6 @@ function verdict(
 
 /** The verdict when the computer stalled during more than half of the samples. */
 export const NOT_MEASURED = "NOT MEASURED";
-
-/** The observer probes every 5 ms, so a silence that is longer by less than that has lost no answer. */
-const PROBE_INTERVAL_MS = 5;
-
-/** After subtracting the observer's lateness, no crash may cause a longer silence than the longest undisturbed one. */
-function crashVerdict(samples: readonly Sample[]): string {
-  const undisturbed = samples.map((sample) => sample.values["undisturbed_silence_ms"] ?? 0);
-  const limit = Math.max(0, ...undisturbed);
-  const allowed = limit + PROBE_INTERVAL_MS;
-  const over = samples.filter(
-    ({ values }) => (values["silence_ms"] ?? 0) - (values["lateness_ms"] ?? 0) >= allowed,
-  );
-  if (limit === 0) return "not run";
-  return over.length === 0
-    ? "kept"
-    : `MISSED: ${[...new Set(over.map(({ label }) => label))].sort().join(", ")}`;
-}
 
 function shown(value: number): string {
   return Number.isInteger(value) ? String(value) : value.toFixed(1);

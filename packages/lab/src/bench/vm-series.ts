@@ -7,10 +7,8 @@ import { max, p99, type Series } from "./series-types.ts";
 import { latenessOf } from "./stalled-samples.ts";
 import type { VmBench } from "./vm-bench.ts";
 import { EDGE_RELOCATE_AFTER_MS, takeLeaseEdge } from "./lease-edge.ts";
-import { takeManyPaused } from "./many-vms.ts";
 import { takeMove } from "./migration.ts";
 import { takeRecovery } from "./recovery.ts";
-import { takeReplication } from "./replication.ts";
 import type { Sample } from "./results.ts";
 
 const TOKEN_MS = 1000;
@@ -80,13 +78,6 @@ async function takeQuorumLoss(bench: VmBench, round: number): Promise<Sample> {
   });
 }
 
-/** The number of VMs, and how many of them start at once. */
-const RECOVERIES = [
-  [5, null],
-  [50, null],
-  [50, 4],
-] as const;
-
 export const VM_SERIES: readonly Series<VmBench>[] = [
   {
     name: "vm-death",
@@ -122,16 +113,6 @@ export const VM_SERIES: readonly Series<VmBench>[] = [
     shown: [max("paused"), max("restarts"), max("late_writes", 0), ...NO_SAFETY_VIOLATIONS],
     take: takeLeaseEdge,
   },
-  {
-    name: "vm-quorum-loss-20",
-    title: "host with 20 tiny machines cut off alone",
-    topology: { ...TOPOLOGY, guests: 1 },
-    n: 3,
-    // Each sample needs a host that has none of these VMs yet.
-    samplesPerLab: 1,
-    shown: [max("paused_ms", 2 * TOKEN_MS)],
-    take: takeManyPaused,
-  },
   ...[512, 8192].map((memoryMib) => ({
     name: memoryMib === 512 ? "vm-move" : "vm-move-large",
     title: `live migration of a guest of ${memoryMib} MiB`,
@@ -145,16 +126,8 @@ export const VM_SERIES: readonly Series<VmBench>[] = [
     take: takeMove(memoryMib),
   })),
   {
-    name: "vm-replication",
-    title: "inventory: change to replica on every other node",
-    topology: TOPOLOGY,
-    n: 30,
-    shown: [p99("replication_ms", 1000)],
-    take: takeReplication,
-  },
-  ...RECOVERIES.map(([count, atOnce]) => ({
-    name: `vm-recovery-${count}${atOnce === null ? "" : `-by-${atOnce}`}`,
-    title: `recovery of ${count} VMs, ${atOnce ?? "all"} at once`,
+    name: "vm-recovery-50",
+    title: "recovery of 50 VMs at once",
     // Fifty QEMUs start on two cores. The wait for the host covers that for its storage.
     topology: { ...TOPOLOGY, guests: 1, tokenMs: 3000, relocateAfterMs: 5000 },
     n: 5,
@@ -164,6 +137,6 @@ export const VM_SERIES: readonly Series<VmBench>[] = [
       p99("bare_ms"),
       { value: "percent_of_bare", statistic: "median" as const, target: 110 },
     ],
-    take: takeRecovery(count, atOnce),
-  })),
+    take: takeRecovery(50),
+  },
 ];

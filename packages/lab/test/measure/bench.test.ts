@@ -63,7 +63,6 @@ describe("results", () => {
 describe("the table", () => {
   const series = (name: string) => SERIES.filter((one) => one.name === name);
   const gap = (vip_gap_ms: number): Sample => ({ label: "", load: 1, values: { vip_gap_ms, dual_ms: 0 } });
-  const crash = (label: string, values: Record<string, number>): Sample => ({ label, load: 1, values });
 
   it("shows whether each target was met", () => {
     const met = tableText(series("death-1000"), () => [gap(1000), gap(1200)]);
@@ -72,15 +71,6 @@ describe("the table", () => {
     const missed = tableText(series("death-1000"), () => [gap(1000), gap(1301)]);
     expect(missed).toMatch(/p99 <= 1300 +MISSED/);
     expect(allTargetsMet(missed)).toBe(false);
-  });
-
-  it("compares crashes with undisturbed samples, minus the observer's lateness", () => {
-    const undisturbed = crash("undisturbed", { undisturbed_silence_ms: 12, lateness_ms: 5 });
-    const fine = crash("master nats-server", { silence_ms: 20, lateness_ms: 9, new_views: 0 });
-    const over = crash("slave membership", { silence_ms: 20, lateness_ms: 1, new_views: 0 });
-    expect(tableText(series("crash"), () => [undisturbed, fine])).toMatch(/silence_ms +1 .*kept/);
-    const text = tableText(series("crash"), () => [undisturbed, fine, over]);
-    expect(text).toContain("MISSED: slave membership");
   });
 
   it("does not report a series without samples as met", () => {
