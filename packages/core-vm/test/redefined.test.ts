@@ -1,26 +1,8 @@
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { instance, record, withRunningVm, MasterBench, TOKEN_US } from "./support/master-bench.ts";
-import { recordOf } from "./support/model.ts";
-import { runningAt } from "./support/invariants.ts";
-import { VmWorld } from "./support/world.ts";
 
 describe("a VM that was ungated when it was started", () => {
-  it("is not fenced by a lease just because its next start would be gated", () => {
-    const world = new VmWorld(7);
-    world.run(1_000_000);
-    world.define(2, recordOf("u", { gated: false }));
-    world.run(4_000_000);
-    const [at] = runningAt(world, "u");
-    if (at === undefined) throw new Error("it does not run");
-    world.define(at, recordOf("u", { gated: true }));
-    world.run(1_000_000);
-    world.pause(at, 8_000_000);
-    world.cut([at]);
-    world.run(8_000_000);
-    expect(world.violations).toEqual([]);
-  });
-
   it.each([
     ["in the same term", true],
     ["before the next term", false],

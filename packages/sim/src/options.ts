@@ -58,6 +58,8 @@ export type Invariant =
   | "INV-9"
   | "INV-10"
   | "INV-11"
+  /** A guest is started without the writes since its snapshot. */
+  | "LOST"
   | "LIVENESS"
   /** The simulated code threw an exception. */
   | "CRASH";

@@ -3,7 +3,7 @@
  * noise, so a schedule can be shrunk, printed, read from a file and replayed. All instants and durations are real time
  * in microseconds, counted from the start of the run; hosts see only their own clocks.
  */
-import type { NodeId } from "@quorate/contracts";
+import type { NodeId, VmRecord, VmsConfig } from "@quorate/contracts";
 
 export const PROCESS_NAMES = ["membership", "evaluator", "actuator", "distributor"] as const;
 export type ProcessName = (typeof PROCESS_NAMES)[number];
@@ -21,6 +21,9 @@ export type HealthProblemCode = (typeof HEALTH_PROBLEM_CODES)[number];
  * `master:a` in a schedule means the node that the first one resolved to.
  */
 export type NodeRef = NodeId | `master:${string}` | `slave:${string}`;
+
+/** `register` is the config store, and `records` the host's copy of the cluster's records. */
+export type StateFile = "evaluator" | "register" | "incarnation" | "records";
 
 /** One process, or all four of a host. */
 export type Target = { node: NodeRef; process: ProcessName | "all" };
@@ -50,6 +53,9 @@ export type ToolAction = "start" | "shutdown" | "destroy" | "save" | "revert" | 
 
 /** An added device has to be prepared, so Quorate then writes the definition again. The cluster refuses a `bad-edit`. */
 export type Edit = "edit" | "add-device" | "bad-edit";
+
+/** What another program does to a running VM. There is one data disk, and the definition of vm1 has it. */
+export type LiveChange = "snapshot" | "merge" | "ungated-nic" | "detach-disk" | "attach-disk";
 
 export type FaultKind =
   /** Sends SIGKILL. The supervisor restarts the process after `downUs`. */
@@ -117,7 +123,7 @@ export type FaultKind =
    * reverts to the first revision, as if restored from a backup. The action is skipped while another node lacks its
    * state, because a majority must remain.
    */
-  | { kind: "lose-state"; node: NodeRef; what: "evaluator" | "register" | "incarnation"; downUs: number }
+  | { kind: "lose-state"; node: NodeRef; what: StateFile; downUs: number }
   /** Takes a snapshot of the witness's disk now and restores it after `afterUs`. */
   | { kind: "set-back"; node: NodeRef; afterUs: number }
   /** The host's power device does not respond. */
@@ -144,6 +150,19 @@ export type FaultKind =
   | { kind: "wall-step"; node: NodeRef; byMs: number }
   /** The VM's instance exits, wherever it runs. VMs are named vm1, vm2, … */
   | { kind: "vm-end"; vm: string; node?: NodeId }
+  /** The guest fails its health probes until it is restarted. */
+  | { kind: "vm-hang"; vm: string }
+  | { kind: "vm-change"; vm: string; change: LiveChange }
+  /** An unmanaged domain on this host opens the data disk of vm1. */
+  | { kind: "vm-disk-borrowed"; node: NodeRef; forUs: number }
+  /** The operator runs `node confirm-off`. The action is skipped unless the host is off. */
+  | { kind: "confirm-off"; node: NodeRef }
+  /** The host's watchdog can be neither armed nor fed, and resets nothing. */
+  | { kind: "watchdog-broken"; node: NodeRef; forUs: number }
+  /** The host's watchdog is fed as late as it can be, and once more by the actuator's death. */
+  | { kind: "watchdog-fed-late"; node: NodeRef }
+  /** The host's outgoing live migrations fail at the end of their copy. */
+  | { kind: "migrations-fail"; node: NodeRef; forUs: number }
   /** The guest writes nothing more until it is restarted or migrated. */
   | { kind: "vm-idle"; vm: string; forUs: number }
   /** Another tool, such as a backup, pauses the VM and later resumes it. */
@@ -237,10 +256,19 @@ export const QUIET: Noise = { loss: 0, duplicate: 0, late: 0, replay: 0, busLate
  */
 export type StorageKind = "nbd" | "nfs" | "san";
 
+/** Some watchdogs reset their host only when the timeout expires for the second time. */
+export type WatchdogSetup = { timeoutUs: number; expiries: 1 | 2 };
+
 export type Schedule = {
   noise: Noise;
   /** The number of VMs, all on shared storage. The default is 0. */
   machines?: number;
+  /** By VM, what its first record has other than the usual. No gate holds a VM with `gated: false`. */
+  vmRecords?: Record<string, Partial<VmRecord>>;
+  /** Further settings of the section `machines`, such as rules. */
+  vmsConfig?: Partial<VmsConfig>;
+  /** Every host has such a watchdog, and the configuration uses it. */
+  watchdog?: WatchdogSetup;
   /** The setting `machines.libvirt_tools`. Without it, libvirt has no persistent domains and their core does not run. */
   libvirtTools?: "follow" | "ignore";
   /** The healing phase is extended by at most this much while one of the product's long timeouts runs. */

@@ -80,6 +80,8 @@ export class VmChecker {
     if (!up || kernel === null) return false;
     const instance = kernel.instances.get(vm);
     const state = instance?.hasOtherUuid === true ? undefined : instance?.state;
+    // Anybody may resume a paused instance, and no gate would hold this one.
+    if (instance?.execution?.isUngated === true && (state === "running" || state === "paused")) return true;
     const onlyReceives =
       state === undefined
         ? this.expected.has(`${vm} ${id}`)

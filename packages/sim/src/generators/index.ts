@@ -4,10 +4,12 @@ import { directed } from "./directed.ts";
 import { fullDisks } from "./full-disks.ts";
 import type { Generator } from "./generator.ts";
 import { leaseGrace } from "./lease-grace.ts";
+import { liveChanges } from "./live-changes.ts";
 import { vmGenerators } from "./vms.ts";
 import { migrations } from "./migrations.ts";
 import { mixed } from "./mixed.ts";
 import { narrow } from "./narrow/index.ts";
+import { recordsGenerators } from "./records.ts";
 import { relocateAfter } from "./relocate-after.ts";
 import { ringZero } from "./ring-zero.ts";
 import { slowSteps } from "./slow-steps.ts";
@@ -15,6 +17,7 @@ import { stalls } from "./stalls.ts";
 import { storageGenerators } from "./storage.ts";
 import { toolGenerators } from "./tools.ts";
 import { twoHosts } from "./two-hosts.ts";
+import { ungated } from "./ungated.ts";
 import { witness } from "./witness.ts";
 
 /** All generators. A seed draws one by weight. Names must stay stable because reports refer to them. */
@@ -35,6 +38,9 @@ export const GENERATORS: readonly Generator[] = [
   ...ringZero,
   ...migrations,
   ...fullDisks,
+  ...ungated,
+  ...liveChanges,
+  ...recordsGenerators,
 ];
 
 export function generatorNamed(name: string): Generator | undefined {

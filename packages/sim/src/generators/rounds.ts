@@ -6,6 +6,8 @@ import {
   type NodeRef,
   type ProcessName,
   QUIET,
+  type Schedule,
+  type StateFile,
   type Target,
   type TrapPoint,
 } from "../schedule.ts";
@@ -108,7 +110,7 @@ export class Round {
     this.at(at, { kind: "disk-full", node, forUs: this.us(tokens) });
   }
 
-  loseState(at: number, node: NodeRef, what: "evaluator" | "register", tokens: number): void {
+  loseState(at: number, node: NodeRef, what: StateFile, tokens: number): void {
     this.at(at, { kind: "lose-state", node, what, downUs: this.us(tokens) });
   }
 
@@ -185,7 +187,8 @@ export function inRounds(spec: {
   hasDevices?: true;
   /** Runs a single round at the end of the fault phase, so that the liveness check sees the state that it leaves. */
   once?: true;
-  play(round: Round): void;
+  setup?: Pick<Schedule, "vmRecords" | "vmsConfig" | "watchdog">;
+  play: (round: Round) => void;
 }): Generator {
   return {
     name: spec.name,
@@ -203,8 +206,33 @@ export function inRounds(spec: {
         number += 1;
         spec.play(new Round(input, number, fromUs, actions));
       }
-      const { vms } = spec;
-      return { noise: QUIET, ...(vms === undefined ? {} : { machines: vms }), actions: sorted(actions) };
+      const { vms, setup } = spec;
+      return {
+        noise: QUIET,
+        ...setup,
+        ...(vms === undefined ? {} : { machines: vms }),
+        actions: sorted(actions),
+      };
     },
   };
+}
+
+type RoundSpec = Parameters<typeof inRounds>[0];
+
+/**
+ * One long round with fixed roles, which are set up before it begins. Node 1 is the master, and node 2 has the next
+ * priority. vm1 runs on node 1, and vm2 on node 2.
+ */
+export function withFixedRoles(spec: Omit<RoundSpec, "tokens" | "vms" | "once">): Generator {
+  return inRounds({
+    ...spec,
+    tokens: 36,
+    vms: 2,
+    once: true,
+    play(round) {
+      round.at(-5, { kind: "move", target: 1 });
+      for (const to of [1, 2]) round.at(-4, { kind: "vm-move", vm: `vm${to}`, to });
+      spec.play(round);
+    },
+  });
 }

@@ -8,6 +8,8 @@ import type { Random } from "../random.ts";
 const WRITE_MIN_US = 500;
 const WRITE_MAX_US = 3000;
 
+export const NO_RECORDS: StoredRecords = { table: null, isCommitted: false, isComplete: false };
+
 /** The durable contents of a host's state directory. Each file is replaced atomically, with fsync. */
 export class Disk {
   /** Null if the file is missing or corrupt. The evaluator then starts as amnesic. */
@@ -27,7 +29,7 @@ export class Disk {
   /** By UUID. */
   readonly baselines = new Map<string, BaselineFacts>();
   /** This host's copy of the cluster's records. */
-  records: StoredRecords = { table: null, isCommitted: false, isComplete: false };
+  records = NO_RECORDS;
   isFull = false;
   /** The maximum extra duration of a write. */
   slowUpToUs = 0;

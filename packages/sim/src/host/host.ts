@@ -2,7 +2,7 @@ import type { EvaluatorState, NodeId, ReceivedReason } from "@quorate/contracts"
 import type { StoredRevision } from "@quorate/core-config";
 import { initialState, withBootState } from "@quorate/core-quorum";
 import { HostClock } from "./clock.ts";
-import { Disk, RunDirectory } from "./disk.ts";
+import { Disk, NO_RECORDS, RunDirectory } from "./disk.ts";
 import { configOf, firstRevision } from "../world/config.ts";
 import { Kernel } from "./kernel.ts";
 import { LocalBus, type Subscribers } from "./local-bus.ts";
@@ -11,7 +11,7 @@ import type { ClusterSetup, RecorderOf } from "../options.ts";
 import type { Process, ProcessDeps } from "./process.ts";
 import { Random } from "../random.ts";
 import type { Routes } from "../world/routes.ts";
-import { type HealthProblemCode, PROCESS_NAMES, type ProcessName } from "../schedule.ts";
+import { type HealthProblemCode, PROCESS_NAMES, type ProcessName, type StateFile } from "../schedule.ts";
 import { BEFORE_START_US, type Timeline } from "../world/timeline.ts";
 import { VmKernel } from "../vm/kernel.ts";
 import type { SharedStorage } from "../vm/storage.ts";
@@ -81,6 +81,8 @@ export abstract class Host {
   shutdownSlowUntilUs = 0;
   /** Until then its guests ignore a request to shut down. */
   shutdownIgnoredUntilUs = 0;
+  /** Until then its outgoing live migrations fail. */
+  migrationsFailUntilUs = 0;
   up = false;
   boot = 0;
   /** Whether the announcer is listening for other hosts' claims to the cluster address. */
@@ -184,6 +186,14 @@ export abstract class Host {
     );
   }
 
+  /** Whether the VM's guest has booted here, and would pass a health probe. */
+  isGuestReady(vm: string): boolean {
+    const { state, execution } = this.vmKernel?.instances.get(vm) ?? {};
+    const runs = (state === "running" || state === "migrating") && this.storageGone !== "silent";
+    const isReachable = this.up && runs && this.vmKernel?.isOpen(vm, "network") === true;
+    return isReachable && this.nowUs() >= (execution?.readyAtUs ?? Infinity);
+  }
+
   /**
    * Returns the random stream of one component. Streams are separate, so that extra draws in one do not change the
    * others.
@@ -257,8 +267,9 @@ export abstract class Host {
   }
 
   /** Deletes a file from the state directory. The config store (`register`) reverts to the first revision instead. */
-  lose(what: "evaluator" | "register" | "incarnation"): void {
+  lose(what: StateFile): void {
     if (what === "register") this.disk.revision = firstRevision(this.firstText);
+    else if (what === "records") this.disk.records = NO_RECORDS;
     else this.disk[what] = null;
   }
 

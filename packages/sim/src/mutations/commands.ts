@@ -6,7 +6,6 @@ const DESIRED = "packages/core-vm/src/desired.ts";
 const RECORD_BLOCKERS = "packages/core-vm/src/master/start-blockers/records.ts";
 const RECORDS = "packages/core-vm/src/records";
 
-const MODEL = [seedsOf("records", 600)];
 const DEAD_OWNER = [seedsOf("commands-dead-owner", 5)];
 const SUCCESSOR = [seedsOf("commands-successor", 5)];
 
@@ -15,7 +14,7 @@ export const COMMAND_GUARDS = guards({
   "records-commit-by-quorum": {
     rule: "A write to the records is committed only when a quorum has it on disk.",
     edits: edit(LEADING, "cluster.isSettled && stored >= cluster.quorumVotes", "cluster.isSettled"),
-    attempts: MODEL,
+    attempts: [seedsOf("records-stored-alone", 10)],
   },
   "records-read-by-quorum": {
     rule: "A new master reads hosts until the unread ones are no quorum.",
@@ -24,17 +23,17 @@ export const COMMAND_GUARDS = guards({
       "status?.isComplete !== true) >= cluster.quorumVotes",
       "status?.isComplete !== true) < 0",
     ),
-    attempts: MODEL,
+    attempts: [seedsOf("records-missed", 10)],
   },
   "records-lost-file-is-unread": {
     rule: "A host that has lost its records does not count as read.",
     edits: edit(LEADING, "status?.isComplete !== true)", "status === null)"),
-    attempts: MODEL,
+    attempts: [seedsOf("records-lost-file", 10)],
   },
   "records-newest-is-fetched": {
     rule: "A new master fetches the newest records that it has heard of.",
     edits: edit(LEADING, "newest !== undefined && compareRecordsRefs(newest.ref, own) > 0", "false"),
-    attempts: MODEL,
+    attempts: [seedsOf("records-missed", 10)],
   },
   "records-own-term-only": {
     rule: "A host acknowledges records only to the master of its own term.",
@@ -43,12 +42,12 @@ export const COMMAND_GUARDS = guards({
       "if (state.cluster?.term !== term) return null;",
       "if (state.cluster === null) return null;",
     ),
-    attempts: MODEL,
+    attempts: [seedsOf("records-stale-master", 10)],
   },
   "records-barrier": {
     rule: "A write that needs the witness's vote is committed through a config revision.",
     edits: edit(STEP, 'input.term === leading.term ? "done" : "none"', '"done"'),
-    attempts: [seedsOf("records-witness", 600)],
+    attempts: [seedsOf("records-failed-barrier", 10)],
   },
   "records-compare-and-swap": {
     rule: "A write fails if its entry has changed since it was read.",

@@ -1,7 +1,6 @@
 import { type Attempt, DEFAULT_GENERATOR, type Mutation } from "./mutation.ts";
 import { isReplicationWorld, runReplication } from "./replication-test-world.ts";
-import { isSmallWorld, runSmallWorld } from "./small-worlds.ts";
-import { isVmWorld, runVms } from "./vm-test-world.ts";
+import { CASE_FILES, runCase } from "./scripted-cases.ts";
 
 const DEFAULT_TOKEN_MS = 1000;
 
@@ -25,9 +24,9 @@ export async function runAttempt(
 
 async function firstViolation(mutation: Mutation, attempt: Attempt, seed: number) {
   const { generator, nodes = 3, tokenMs = DEFAULT_TOKEN_MS } = attempt;
-  if (isVmWorld(generator)) return runVms(seed, generator);
   if (isReplicationWorld(generator)) return runReplication(seed, generator);
-  if (isSmallWorld(generator)) return runSmallWorld(seed, generator);
+  const cases = CASE_FILES[generator];
+  if (cases !== undefined) return runCase(cases, seed);
   // The import is dynamic so that it follows `loadMutated`.
   const { runSeed } = await import("../run.ts");
   // Both phases scale with the token. The healing phase is skipped if liveness does not matter to the mutation.

@@ -24,24 +24,6 @@ const RUNS = [
   seedsOf("machines-mixed", 40),
 ] as const;
 
-/**
- * Runs in core-failover's own VM test world, where a seed costs a tenth as much. It is for mutations that the full
- * simulator has not caught.
- */
-const OWN_WORLD = [seedsOf("machines", 1500)] as const;
-
-/** The same world with a VM that has no gate, and operators who confirm that hosts are off. */
-const OWN_WORLD_WITH_PROOFS = [seedsOf("machines-proofs", 60)] as const;
-
-/** The same world with watchdogs and without operators. */
-const OWN_WORLD_WITH_WATCHDOGS = [seedsOf("machines-watchdogs", 200)] as const;
-
-/** The same world with backups that take snapshots without Quorate's knowledge. */
-const OWN_WORLD_WITH_SNAPSHOTS = [seedsOf("machines-snapshots", 60)] as const;
-
-/** The same world with a disk that is detached from its VM and attached to another one. */
-const OWN_WORLD_WITH_ATTACHMENTS = [seedsOf("machines-attachments", 60)] as const;
-
 export const STRAYS_COME_BACK = {
   file: SURVEY,
   find: "  if (masterState === null || quorumStatus === null) return [];",
@@ -90,8 +72,7 @@ export const VM_GUARDS = guards({
         replace: "if (given === undefined || report !== null) return true;",
       },
     ],
-    attempts: OWN_WORLD,
-    note: "Caught only in the world of core-failover's own random test: three hosts, a model of the quorum, and faults that the simulator's VMs do not meet as often.",
+    attempts: [seedsOf("machines-unheard-withdrawal", 10)],
   },
   "answers-under-this-term": {
     rule: "Only what a host answered under this term counts (INV-4).",
@@ -103,7 +84,7 @@ export const VM_GUARDS = guards({
           "return adopted !== undefined && (adopted.term !== term || adopted.number !== startNumber - 1);",
       },
     ],
-    attempts: [...RUNS, seedsOf("machines-restart-near-cut", 100), ...OWN_WORLD],
+    attempts: [...RUNS, seedsOf("machines-restart-near-cut", 100)],
   },
   "order-is-not-older": {
     rule: "Orders carry (term, view number, placement number); older than what the node has adopted: refused.",
@@ -302,8 +283,7 @@ export const VM_GUARDS = guards({
         replace: "if (best !== undefined && newer) {",
       },
     ],
-    attempts: OWN_WORLD,
-    note: "Caught only in the world of core-failover's own random test: three hosts, a model of the quorum, and faults that the simulator's VMs do not meet as often.",
+    attempts: [seedsOf("machines-unknown-successor", 10)],
   },
   "migration-after-the-source-is-over": {
     rule: "Ownership passes by a placement after A's gate is confirmed shut, then B's opens.",
@@ -329,7 +309,7 @@ export const VM_GUARDS = guards({
         replace: "const free = record !== null && isFreeBut(context, vm, record, [migration.to, owner]);",
       },
     ],
-    attempts: [...RUNS, seedsOf("machines-mixed", 400), ...OWN_WORLD],
+    attempts: [...RUNS, seedsOf("machines-mixed", 400)],
   },
   "proof-ends-with-the-return": {
     rule: "A proof that a host is off ends with its return, and with any sign of life (ADR 18).",
@@ -340,7 +320,7 @@ export const VM_GUARDS = guards({
         replace: "    if (why === null || node > 0) continue;",
       },
     ],
-    attempts: OWN_WORLD_WITH_PROOFS,
+    attempts: [seedsOf("ungated-confirmed", 10)],
     note: "That a proof ends with the mastership has no edit here: the master's state that holds it is dropped whole, and the unit tests see to it.",
   },
   "what-was-started-counts": {
@@ -352,7 +332,7 @@ export const VM_GUARDS = guards({
         replace: "return gated && started !== undefined ? true : gated;",
       },
     ],
-    attempts: OWN_WORLD_WITH_PROOFS,
+    attempts: [seedsOf("changes-ungated-nic", 10)],
   },
   "a-lease-alone-fences-no-ungated-machine": {
     rule: "What passes by the gates is not fenced by a lapsed lease: a proof that the host is off is needed (ADR 18).",
@@ -363,7 +343,7 @@ export const VM_GUARDS = guards({
         replace: "  return true;",
       },
     ],
-    attempts: OWN_WORLD_WITH_PROOFS,
+    attempts: [seedsOf("ungated-confirmed", 10)],
   },
   "watchdog-fed-under-the-lease-alone": {
     rule: "A host with a VM that no gate holds feeds its watchdog while its lease runs, and not after that (ADR 21).",
@@ -374,17 +354,17 @@ export const VM_GUARDS = guards({
         replace: "isIdle || nowUs > 0;",
       },
     ],
-    attempts: OWN_WORLD_WITH_WATCHDOGS,
+    attempts: [seedsOf("watchdog-on-time", 10)],
   },
   "a-reset-is-waited-for-as-late-as-it-may-come": {
     rule: "What fed a watchdog last may have done so when it was all but over, and the end of its process once more: T + 3 x its timeout (ADR 21).",
     edits: [{ file: SURVEY, find: "tokenUs + 3 * (newest", replace: "tokenUs + 2 * (newest" }],
-    attempts: OWN_WORLD_WITH_WATCHDOGS,
+    attempts: [seedsOf("watchdog-on-time", 10)],
   },
   "a-late-watchdog-counts-twice": {
     rule: "A watchdog's timeout counts twice, unless its host has reported that it resets at the first expiry (ADR 21).",
     edits: [{ file: SURVEY, find: "const expiries = isOnTime ? 1 : 2;", replace: "const expiries = 1;" }],
-    attempts: OWN_WORLD_WITH_WATCHDOGS,
+    attempts: [seedsOf("watchdog-second-expiry", 10)],
   },
   "a-lost-watchdog-is-told-and-ends-its-machines": {
     rule: "A VM that was promised a watchdog is ended while the lease runs when that cannot be had any more, and until then its host says that nobody may count on it (ADR 21).",
@@ -397,7 +377,7 @@ export const VM_GUARDS = guards({
       },
       { file: SURVEY, find: "if (instance?.unguarded === true) return null;", replace: "" },
     ],
-    attempts: OWN_WORLD_WITH_WATCHDOGS,
+    attempts: [seedsOf("watchdog-broken", 10)],
   },
   "what-runs-decides": {
     rule: "A VM whose guest writes to a snapshot's file of its host is started from that file and on that host, or not at all.",
@@ -408,7 +388,7 @@ export const VM_GUARDS = guards({
         replace: "facts.record = { ...record,",
       },
     ],
-    attempts: OWN_WORLD_WITH_SNAPSHOTS,
+    attempts: [seedsOf("changes-snapshot", 10)],
   },
   "no-start-with-an-open-disk": {
     rule: "A VM is not started while another VM has one of its writable disks open.",
@@ -419,7 +399,7 @@ export const VM_GUARDS = guards({
         replace: "if (holder !== null) return false;",
       },
     ],
-    attempts: OWN_WORLD_WITH_ATTACHMENTS,
+    attempts: [seedsOf("changes-pinned-borrower", 10)],
   },
   "fence-frees-no-disk-of-an-unmanaged-vm": {
     rule: "An unmanaged VM keeps its disks when its host is fenced.",
@@ -430,12 +410,12 @@ export const VM_GUARDS = guards({
         replace: "isFenced(context, node)",
       },
     ],
-    attempts: OWN_WORLD_WITH_ATTACHMENTS,
+    attempts: [seedsOf("changes-unmanaged-borrower", 10)],
   },
   "fence-frees-no-disk-of-a-vm-that-may-resume": {
     rule: "A managed VM on a fenced host keeps its disks until it can no longer be resumed there.",
     edits: [{ file: OPEN_DISKS, find: "    !isOff(host) &&", replace: "    !isFenced(context, host) &&" }],
-    attempts: OWN_WORLD_WITH_ATTACHMENTS,
+    attempts: [seedsOf("changes-pinned-borrower", 10)],
   },
   "attached-disks-follow-a-live-migration": {
     rule: "A VM keeps its attached disks from the end of a live migration until its new host has compared it.",
@@ -446,6 +426,6 @@ export const VM_GUARDS = guards({
         replace: "facts.movedTo === undefined && ranWith",
       },
     ],
-    attempts: OWN_WORLD_WITH_ATTACHMENTS,
+    attempts: [seedsOf("changes-migrating-borrower", 10)],
   },
 });

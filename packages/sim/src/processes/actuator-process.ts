@@ -25,6 +25,7 @@ import type { RecordsService } from "../records/service.ts";
 import { type HowToLeave, VmActor } from "../vm/actor.ts";
 import type { HypervisorWorld } from "../vm/hypervisor.ts";
 import { otherNameOf } from "../vm/storage.ts";
+import { Watchdog } from "../vm/watchdog.ts";
 import { executeStep, type StepWorld } from "./actuator-steps.ts";
 import { ExtensionThread } from "./extension-thread.ts";
 import { LoopProcess } from "./loop-process.ts";
@@ -44,6 +45,8 @@ export class ActuatorProcess extends LoopProcess {
   private loop: FailoverLoop | null = null;
   /** Null in a run without VMs. */
   actor: VmActor | null = null;
+  /** The device outlives this process. */
+  readonly watchdog: Watchdog;
   private readonly extensionChecker: ExtensionChecker;
   private readonly thread: ExtensionThread;
   private configText = "";
@@ -64,6 +67,7 @@ export class ActuatorProcess extends LoopProcess {
       address: () => this.state,
       vms: () => this.actor?.loop.host ?? null,
     });
+    this.watchdog = new Watchdog(host, world.watchdog);
     this.thread = new ExtensionThread(host, this.extensionChecker);
   }
 
@@ -129,11 +133,13 @@ export class ActuatorProcess extends LoopProcess {
     if (host.vmKernel === null) return;
     this.actor = new VmActor(this, host.vmKernel, { ...this.loopWorld(), extensions: vms }, this.world);
     this.actor.loop.onCapacity(CAPACITY);
+    this.world.liveChanges?.watch(host, this.actor.loop, (act) => this.asInput(act));
     if (host.storageGone !== null) this.storageChanged();
   }
 
   protected override onEnd(): void {
     this.thread.kill();
+    this.watchdog.close();
     this.loop = null;
     this.gate = null;
     this.actor?.toolStarts.close();

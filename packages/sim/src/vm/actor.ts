@@ -26,6 +26,7 @@ import type { VmKernel } from "./kernel.ts";
 import { executeVmStep } from "./steps.ts";
 import { otherNameOf } from "./storage.ts";
 import { ToolStarts } from "./tool-starts.ts";
+import type { Watchdog } from "./watchdog.ts";
 
 const STORAGE_SETTLE_MS = 500;
 /**
@@ -38,6 +39,7 @@ export type HowToLeave = Parameters<VmsLoop["leave"]>[2];
 
 /** The actuator process that hosts the VM loop. */
 type Actuator = LoopProcess & {
+  readonly watchdog: Watchdog;
   cleanChanged(): void;
   readonly findRecords: (node: NodeId) => RecordsService | null;
   /** The actuator of another host. */
@@ -199,6 +201,7 @@ export class VmActor {
     // A new assignment may start or resume a VM in the same step that adopts it.
     this.noteAdopted();
     this.world.vmChecker?.noteStep(host, step, this.lastAdopted);
+    this.world.liveChanges?.noteStep(host, step);
     // A start that only a tool may make ends as a stop if that fails.
     if (step.kind === "save-records")
       for (const { vm, onlyByTool } of step.records)
@@ -260,6 +263,7 @@ export class VmActor {
   private settings(): VmsSettings {
     const { host } = this;
     const { nodes, tokenMs, machines } = configOf(host.disk.revision.text);
+    const { watchdog } = this.world;
     if (machines === undefined) throw new Error("the simulator's documents have machines");
     return {
       node: host.id,
@@ -267,6 +271,7 @@ export class VmActor {
       tokenUs: tokenMs * 1000,
       machines: {
         ...machines,
+        ...this.world.vmsConfig,
         ...(this.world.storage.hasSan ? { luns: ["lun"] } : {}),
         ...(this.world.libvirtTools === "follow" && { libvirtTools: "follow" }),
         storageSettleMs: STORAGE_SETTLE_MS,
@@ -279,7 +284,10 @@ export class VmActor {
       blocked: nodes.flatMap((node) => (drainLeftMs(node, host.wallClockMs()) > 0 ? node.id : [])),
       devices: [],
       devicesKey: "",
-      watchdog: null,
+      watchdog:
+        watchdog === undefined
+          ? null
+          : { device: "/dev/watchdog", timeoutMs: watchdog.timeoutUs / 1000, softdog: false },
     };
   }
 }

@@ -11,6 +11,7 @@ type VmFault = Extract<
   {
     kind:
       | `vm-${string}`
+      | "confirm-off"
       | "storage-gone"
       | "array-slow"
       | "start-slow"
@@ -38,6 +39,26 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
       if (host === undefined) return false;
       host.vmKernel?.end(action.vm, "died");
       host.actuator.vmsChanged();
+      return true;
+    }
+    case "vm-hang": {
+      const { vm } = action;
+      const execution = world.all.find((host) => host.serves(vm))?.vmKernel?.instances.get(vm)?.execution;
+      if (execution != null) execution.readyAtUs = Infinity;
+      return execution != null;
+    }
+    case "vm-change":
+      return world.liveChanges?.change(action.vm, action.change) === true;
+    case "vm-disk-borrowed":
+      world.liveChanges?.attachToUnmanaged(resolve(action.node));
+      world.after(action.forUs, () => world.liveChanges?.attachToUnmanaged(null));
+      return true;
+    case "confirm-off": {
+      const host = resolve(action.node);
+      if (host === null || host.up) return false;
+      // Every host gets the request, and only the master acts on it.
+      for (const { actuator } of world.all)
+        actuator.deliverToVms(({ loop }) => loop.toMaster({ kind: "confirm-off", node: host.id }));
       return true;
     }
     case "vm-idle": {

@@ -9,10 +9,12 @@ import type { DomainChecker } from "../checkers/domain-checker.ts";
 import type { Schedule } from "../schedule.ts";
 import type { VmChecker } from "../checkers/vm-checker.ts";
 import type { VmKernel } from "./kernel.ts";
+import type { LiveChanges } from "./live-changes.ts";
 import type { SharedStorage } from "./storage.ts";
 
 const WRITE_MIN_US = 15_000;
 const WRITE_MAX_US = 45_000;
+const GUEST_BOOT_MAX_US = 3_000_000;
 const POLL_US = 20_000;
 
 /** The target host of a live migration. */
@@ -26,6 +28,9 @@ export type HypervisorWorld = Timeline & {
   readonly vmChecker: VmChecker | null;
   readonly commandChecker: CommandChecker | null;
   readonly libvirtTools: Schedule["libvirtTools"];
+  readonly vmsConfig: Schedule["vmsConfig"];
+  readonly watchdog: Schedule["watchdog"];
+  readonly liveChanges: LiveChanges | null;
   readonly domainChecker: DomainChecker;
   readonly relocateAfterUs: number;
   readonly bootGraceUs: number;
@@ -63,6 +68,9 @@ export class Hypervisor {
         const saved = step.record.started?.hold === undefined ? host.disk.savedStates.get(vm) : undefined;
         const isRevertOfSaved = saved !== undefined && saved === storage.currentOf(vm).id;
         const execution = storage.begin(vm, host.nowUs(), start?.orderedAtUs ?? host.nowUs());
+        // A snapshot file makes a record ungated only until it is merged, and reaches no other host.
+        if (!step.record.gated && step.record.snapshot == null) execution.isUngated = true;
+        execution.readyAtUs = host.nowUs() + host.random("guest boots").between(0, GUEST_BOOT_MAX_US);
         // Only a tool's revert leaves a saved state. Plain libvirt restores that too, if the VM ends before it is discarded.
         if (isRevertOfSaved) host.disk.savedStates.set(vm, execution.id);
         this.mount(vm);

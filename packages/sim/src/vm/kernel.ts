@@ -198,7 +198,8 @@ export class VmKernel {
 
   /** Removes and returns the queued writes if the storage gate is open, or does not hold them. */
   flush(vm: string): Execution[] {
-    if (this.deps.kindOf(vm) !== "san" && !this.isOpen(vm, "storage")) return [];
+    const isHeld = this.deps.kindOf(vm) !== "san" && this.instances.get(vm)?.execution?.isUngated !== true;
+    if (isHeld && !this.isOpen(vm, "storage")) return [];
     const waiting = this.sockets.get(vm) ?? [];
     this.sockets.delete(vm);
     return waiting;

@@ -104,6 +104,7 @@ class Migration {
     const isReady = canBeSent(source) && kernel.isOpen(vm, "storage") && host.storageGone !== "silent";
     if (
       !isReady ||
+      host.nowUs() < host.migrationsFailUntilUs ||
       source.migration?.cancelled !== false ||
       target?.state !== "incoming" ||
       !this.hasTunnel()

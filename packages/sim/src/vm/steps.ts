@@ -6,6 +6,7 @@ import type { GuestInstance, VmKernel } from "./kernel.ts";
 import { migrate } from "./migration.ts";
 import { fence, join } from "./san-steps.ts";
 import { mountForArrival, askToShutDown } from "./waiting-steps.ts";
+import type { Watchdog } from "./watchdog.ts";
 
 const DONE: VmOutcome = { kind: "done" };
 const LIBVIRT_MIN_US = 20_000;
@@ -22,7 +23,7 @@ type Answer = (outcome: VmOutcome) => void;
 
 /** The simulated VM drivers. This executes one step and answers later, or never if the process dies. */
 export function executeVmStep(
-  actuator: LoopProcess,
+  actuator: LoopProcess & { readonly watchdog: Watchdog },
   hypervisor: Hypervisor,
   step: VmStep,
   isFirstListing: boolean,
@@ -113,19 +114,17 @@ export function executeVmStep(
       // The simulated network has no learning switches, so the announcement has no effect.
       return host.world.after(0, () => actuator.incarnation === incarnation && answer(DONE));
     case "probe-guest":
-      // Guests that hang are simulated in core-vm's own test world.
-      return command(() => ({ kind: "probed", failure: null }));
+      return command(() => ({ kind: "probed", failure: host.isGuestReady(step.vm) ? null : "no answer" }));
     case "check-backup":
       return command(() => ({ kind: "backup-seen", sign: null }));
     case "set-clock":
     case "reboot-in-place":
-    case "adopt-watchdog":
       return command(() => DONE);
+    case "adopt-watchdog":
     case "arm-watchdog":
     case "feed-watchdog":
     case "disarm-watchdog":
-      // All VMs here are fenced by gates. Watchdogs are simulated in core-failover's own test world.
-      return command(() => failed("WATCHDOG_MISSING"));
+      return actuator.watchdog.execute(actuator, step, answer);
     default:
       return assertNever(step);
   }

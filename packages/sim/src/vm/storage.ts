@@ -6,7 +6,14 @@ import { Reservations } from "./reservations.ts";
  * Identifies the execution of a VM that made a write. A start begins a new execution, and a live migration continues
  * the same one.
  */
-export type Execution = { vm: string; id: number };
+export type Execution = {
+  vm: string;
+  id: number;
+  /** It has a device that no gate holds, so only the end of its process or host fences it. */
+  isUngated?: true;
+  /** When its guest has booted. A guest that hangs is never ready. */
+  readyAtUs?: number;
+};
 
 /** The master tells from a storage's name which version a host needs to fence it. */
 const NAMES: Record<StorageKind, string> = { nbd: "san", nfs: "10.0.9.1:/vms", san: `naa.${"1".repeat(32)}` };

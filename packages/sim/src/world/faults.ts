@@ -13,6 +13,7 @@ const READERS = {
   evaluator: ["evaluator"],
   register: ["distributor", "evaluator"],
   incarnation: ["membership"],
+  records: ["distributor"],
 } as const;
 
 /** Applies one action. Returns false if it had no target or would have left the cluster without a majority. */
@@ -149,6 +150,22 @@ export function applyFault(world: World, action: FaultKind): boolean {
     case "expect-edits-stored":
       world.domainChecker.expectStored();
       return true;
+    case "watchdog-broken":
+      return forDuration(world, action, (host, on) => {
+        host.actuator.watchdog.isBroken = on;
+      });
+    case "watchdog-fed-late":
+      return onHost(world, action.node, (host) => {
+        host.actuator.watchdog.isFedLate = true;
+      });
+    case "migrations-fail":
+      return onHost(world, action.node, (host) => {
+        host.migrationsFailUntilUs = Math.min(world.nowUs + action.forUs, world.faultsEndUs);
+      });
+    case "confirm-off":
+    case "vm-hang":
+    case "vm-change":
+    case "vm-disk-borrowed":
     case "vm-tool":
     case "vm-name-taken":
     case "vm-release":

@@ -17,6 +17,7 @@ import type { Schedule } from "../schedule.ts";
 import { BEFORE_START_US, Timeline, type TimelineOptions } from "./timeline.ts";
 import { VmChecker } from "../checkers/vm-checker.ts";
 import { firstRecords, vmNames } from "../vm/initial-records.ts";
+import { LiveChanges } from "../vm/live-changes.ts";
 import { SharedStorage } from "../vm/storage.ts";
 
 export type WorldOptions = Omit<TimelineOptions, "tokenUs" | "noise"> & {
@@ -44,6 +45,10 @@ export class World extends Timeline {
   readonly bootGraceUs: number;
   readonly shutdownGraceUs: number | null;
   readonly libvirtTools: Schedule["libvirtTools"];
+  readonly vmsConfig: Schedule["vmsConfig"];
+  readonly watchdog: Schedule["watchdog"];
+  /** Null unless the schedule changes running VMs. */
+  readonly liveChanges: LiveChanges | null;
   readonly domainChecker = new DomainChecker((invariant, message) =>
     this.checker.violate(invariant, message),
   );
@@ -75,6 +80,11 @@ export class World extends Timeline {
     this.bootGraceUs = schedule.bootGraceUs ?? 3_000_000;
     this.shutdownGraceUs = schedule.shutdownGraceUs === undefined ? 1_000_000 : schedule.shutdownGraceUs;
     this.libvirtTools = schedule.libvirtTools;
+    this.vmsConfig = schedule.vmsConfig;
+    this.watchdog = schedule.watchdog;
+    this.liveChanges = schedule.actions.some(({ kind }) => kind === "vm-change")
+      ? new LiveChanges(this, (invariant, message) => this.checker.violate(invariant, message))
+      : null;
     const hasVms = this.vmNames.length > 0;
     this.commandChecker = hasVms
       ? new CommandChecker(this, (invariant, message) => this.checker.violate(invariant, message))
@@ -105,8 +115,9 @@ export class World extends Timeline {
     const firstText = formatConfig(1, cluster, cluster.nodes);
     for (const [index, { id }] of cluster.nodes.entries()) {
       const host = this.addHost(id, firstText);
+      const records = firstRecords(this.vmNames, { index, hosts: cluster.nodes.length }, this.storage);
       host.disk.vmInventory = {
-        records: firstRecords(this.vmNames, { index, hosts: cluster.nodes.length }, this.storage),
+        records: records.map((each) => ({ ...each, ...schedule.vmRecords?.[each.vm] })),
       };
       host.powerOn();
     }

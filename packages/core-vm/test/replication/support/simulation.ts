@@ -1,5 +1,5 @@
 import { seededRandom } from "@quorate/testing";
-import { EventQueue } from "../../support/event-queue.ts";
+import { EventQueue } from "./event-queue.ts";
 
 /** The clock, the random numbers and the findings of one run. */
 export class Simulation {

@@ -1,6 +1,6 @@
 import { STORAGE_TIMEOUT_US } from "../../vm/actor.ts";
 import type { Generator } from "../generator.ts";
-import { inRounds, type Round, VMS } from "../rounds.ts";
+import { inRounds, type Round, VMS, withFixedRoles } from "../rounds.ts";
 
 /** Moves all VMs to one node, so that the rest of the round knows their owner. */
 export function gatherVms(round: Round, node: number): void {
@@ -42,6 +42,37 @@ export const narrowVms: readonly Generator[] = [
       const goneAt = cutAt + round.between(4, 5);
       round.crash(goneAt - 1.3, voter, "actuator", 4);
       round.isolate(goneAt, master, 5);
+    },
+  }),
+  inRounds({
+    name: "machines-unknown-successor",
+    about:
+      "The VMs of a removed node are restarted on the master, which dies. No other host has had a report of that.",
+    tokens: 41,
+    vms: VMS.length,
+    play(round) {
+      const { master, others } = round.assignRoles();
+      const [removed, voter] = others;
+      gatherVms(round, removed);
+      const tokens = round.between(4, 5);
+      round.isolate(8, removed, tokens);
+      round.at(8, { kind: "routes-down", node: voter, forUs: round.us(tokens) });
+      round.powerCut(8 + tokens - 0.01, master, 18);
+    },
+  }),
+  withFixedRoles({
+    name: "machines-unheard-withdrawal",
+    about:
+      "A host reports that it cannot store a VM's claim, misses the withdrawal of the order, and starts the VM after all.",
+    setup: { vmsConfig: { rules: [{ vm: "vm2", prefer: [2] }] } },
+    play(round) {
+      round.at(1, { kind: "vm-command", vm: "vm2", command: "stop", via: 1 });
+      // The host gets the order late, so that its report of the full disk waits in the queue of the stalled master.
+      round.pause(4, 2, "actuator", 0.4);
+      round.at(4, { kind: "vm-command", vm: "vm2", command: "start", via: 1 });
+      round.at(4.3, { kind: "stall", node: 1, forUs: round.us(0.6) });
+      round.diskFull(4.3, 2, round.between(0.3, 0.5));
+      round.at(round.between(4.5, 4.6), { kind: "routes-down", node: 2, forUs: round.us(6) });
     },
   }),
   inRounds({
