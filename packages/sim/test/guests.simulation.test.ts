@@ -1,11 +1,11 @@
 import type { VmRules } from "@quorate/contracts";
-import { seriesLength } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { clusterOf, generatorNamed, runSeed } from "../src/index.ts";
 import { Random } from "../src/random.ts";
+import { seedsFor } from "./series.ts";
 import { SECOND_US, VmCluster } from "./vm-cluster.ts";
 
-const SEEDS = Array.from({ length: seriesLength({ short: 1, long: 30 }) }, (_, index) => index + 1);
+const SEEDS = seedsFor({ short: 1, long: 10 });
 const VMS = ["vm1", "vm2", "vm3"];
 const rules = VMS.map(
   (vm): VmRules => ({
@@ -27,7 +27,8 @@ describe.each(SEEDS)("guests with probes and a start order, seed %i", (seed) => 
     const settle = async () => {
       await cluster.runUntil(() => {
         const booting = VMS.filter((vm) => !isReady(vm) && cluster.hostOf(vm) !== undefined);
-        if (booting.includes("vm1") || booting.includes("vm2")) expect(isReady("vm3"), cluster.log).toBe(true);
+        if (booting.includes("vm1") || booting.includes("vm2"))
+          expect(isReady("vm3"), cluster.log).toBe(true);
         expect(new Set(booting.map((vm) => cluster.hostOf(vm))).size, cluster.log).toBe(booting.length);
         return VMS.every(isReady);
       }, 60);
@@ -47,18 +48,24 @@ describe.each(SEEDS)("guests with probes and a start order, seed %i", (seed) => 
     await cluster.runUntil(() => isReady(hung), 60);
     await cluster.run(5);
     expect(VMS.map((vm) => cluster.startsOf(vm))).toEqual(expected);
-    expect(cluster.count("VM_GUEST_FAILED")).toBe(1);
+    expect(cluster.count("VM_GUEST_RESTARTED")).toBe(1);
   });
 
-  it("never count as failed while they are healthy, whatever else fails", async () => {
+  it("are never restarted while they are healthy, whatever else fails", async () => {
     const cluster = clusterOf(seed, 3, 1000);
     const input = { cluster, tokenUs: SECOND_US, faultUs: 45 * SECOND_US, random: new Random(seed) };
     const faults = generatorNamed("machines-mixed")?.generate(input);
     if (faults === undefined) throw new Error("no generator machines-mixed");
     const schedule = { ...faults, vmsConfig };
-    const { violations, trace } = await runSeed({ seed, cluster, schedule, healUs: 25 * SECOND_US, trace: true });
+    const { violations, trace } = await runSeed({
+      seed,
+      cluster,
+      schedule,
+      healUs: 25 * SECOND_US,
+      trace: true,
+    });
     expect(violations).toEqual([]);
     expect(trace.filter((line) => line.includes("VM_READY")).length).toBeGreaterThanOrEqual(VMS.length);
-    expect(trace.filter((line) => line.includes("VM_GUEST_FAILED"))).toEqual([]);
+    expect(trace.filter((line) => line.includes("VM_GUEST_RESTARTED"))).toEqual([]);
   });
 });

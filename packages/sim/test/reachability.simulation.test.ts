@@ -1,8 +1,9 @@
+import { seriesLength } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { narrowReach } from "../src/generators/narrow/reachability.ts";
 import { clusterOf, runSeed } from "../src/run.ts";
 
-const SEEDS = 2;
+const SEEDS = seriesLength({ short: 1, long: 4 });
 
 describe.each([
   { by: "a ring", addressApart: false },

@@ -9,9 +9,9 @@ const short = { faultUs: 12_000_000, healUs: 6_000_000 };
 describe("a run", () => {
   test("is reproducible, with or without a trace", async () => {
     const [first, second, silent] = [
-      await runSeed({ ...short, seed: 7, generator: "mixed", trace: true }),
-      await runSeed({ ...short, seed: 7, generator: "mixed", trace: true }),
-      await runSeed({ ...short, seed: 7, generator: "mixed" }),
+      await runSeed({ ...short, seed: 7, generator: "machines-mixed", trace: true }),
+      await runSeed({ ...short, seed: 7, generator: "machines-mixed", trace: true }),
+      await runSeed({ ...short, seed: 7, generator: "machines-mixed" }),
     ];
     expect(second.digest).toBe(first.digest);
     expect(silent.digest).toBe(first.digest);

@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { clusterOf } from "../src/index.ts";
 import { type FaultAction, type ProcessName, QUIET } from "../src/schedule.ts";
 import { Simulation } from "../src/simulation.ts";
+import { sampleOf, seedsFor } from "./series.ts";
 
 const TOKEN_MS = 1000;
 const VM_COUNT = 3;
@@ -63,20 +64,23 @@ async function longestOutages(seed: number, actions: FaultAction[], endMs: numbe
 }
 
 describe("a rolling restart", () => {
-  it.each([1, 2, 3])("of one host after the other causes no long outage (seed %i)", async (seed) => {
-    const restarts = NODES.flatMap((node) => ORDER.map((process) => ({ node, process })));
-    const atMs = (index: number) => SETTLED_MS + 500 + index * (INTERVAL_MS + seed * 37);
-    const actions = restarts.map(({ node, process }, index) => restart(node, process, atMs(index)));
-    const { longest, starts } = await longestOutages(seed, actions, atMs(restarts.length));
-    expect(Math.max(...Object.values(longest)), JSON.stringify(longest)).toBeLessThan(TOKEN_MS / 10);
-    expect(starts).toBe(VM_COUNT);
-  });
+  it.each(seedsFor({ short: 1, long: 3 }))(
+    "of one host after the other causes no long outage (seed %i)",
+    async (seed) => {
+      const restarts = NODES.flatMap((node) => ORDER.map((process) => ({ node, process })));
+      const atMs = (index: number) => SETTLED_MS + 500 + index * (INTERVAL_MS + seed * 37);
+      const actions = restarts.map(({ node, process }, index) => restart(node, process, atMs(index)));
+      const { longest, starts } = await longestOutages(seed, actions, atMs(restarts.length));
+      expect(Math.max(...Object.values(longest)), JSON.stringify(longest)).toBeLessThan(TOKEN_MS / 10);
+      expect(starts).toBe(VM_COUNT);
+    },
+  );
 });
 
 describe("a process whose new program is broken", () => {
   it.each(ORDER)("%s: no outage is longer than after the loss of the host", async (process) => {
     const atUs = us(SETTLED_MS + 500);
-    for (const node of NODES) {
+    for (const node of sampleOf(NODES, 3)) {
       const broken: FaultAction = { atUs, kind: "crash", node, process, downUs: us(20_000) };
       const { longest } = await longestOutages(3, [broken], SETTLED_MS + 25_000);
       const { address = 0, ...vms } = longest;

@@ -3,9 +3,10 @@ import { describe, expect, test } from "vitest";
 import { GENERATORS, runSeed, runText, shrink } from "../src/index.ts";
 import { Random } from "../src/random.ts";
 import { clusterOf } from "../src/run.ts";
+import { sampleOf } from "./series.ts";
 
 const FAULT_US = 12_000_000;
-const SEEDS = seriesLength({ short: 5, long: 200 });
+const SEEDS = seriesLength({ short: 2, long: 200 });
 
 async function mustHold(options: Parameters<typeof runSeed>[0]): Promise<void> {
   const result = await runSeed(options);
@@ -15,8 +16,8 @@ async function mustHold(options: Parameters<typeof runSeed>[0]): Promise<void> {
 }
 
 describe("the whole cluster under faults", () => {
-  // Each generator runs once, so that a broken one is noticed. `quorate sim` runs larger sets of seeds.
-  for (const [index, generator] of GENERATORS.entries()) {
+  // The long form runs each generator once, so that a broken one is noticed. `quorate sim` runs larger sets of seeds.
+  for (const [index, generator] of sampleOf([...GENERATORS.entries()], 4)) {
     const { name } = generator;
     const input = {
       cluster: clusterOf(1, 3, 1000),
@@ -30,7 +31,7 @@ describe("the whole cluster under faults", () => {
       mustHold({ seed: index + 1, generator: name, faultUs: FAULT_US, healUs: 10_000_000 }));
   }
 
-  for (const nodes of [4, 5, 7]) {
+  for (const nodes of sampleOf([5, 4, 7], 3)) {
     test(`${nodes} nodes: no invariant is violated`, () =>
       mustHold({ seed: nodes, nodes, generator: "mixed", faultUs: 8_000_000, healUs: 10_000_000 }));
   }

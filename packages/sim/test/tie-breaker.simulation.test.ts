@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { clusterOf, runSeed } from "../src/run.ts";
 import { type FaultAction, QUIET } from "../src/schedule.ts";
+import { seedsFor } from "./series.ts";
 
 /** Gives node 1 an extra vote, as `auto_tie_breaker` does, so that no split has equal halves. */
 function withTieBreaker(seed: number, count: number) {
@@ -27,7 +28,7 @@ describe.each([{ count: 2 }, { count: 4 }])("$count hosts, one of which breaks t
   });
 
   test.each(["halves", "mixed"])("no invariant is violated: %s", async (generator) => {
-    for (const seed of [1, 2]) {
+    for (const seed of seedsFor({ short: 1, long: 4 })) {
       const { violations } = await runSeed({ seed, generator, cluster: withTieBreaker(seed, count) });
       expect(violations, `seed ${seed}`).toEqual([]);
     }

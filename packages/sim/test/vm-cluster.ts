@@ -1,6 +1,6 @@
+import assert from "node:assert/strict";
 import type { NodeId } from "@quorate/contracts";
 import { type RelocatorState, stepRelocator } from "@quorate/core-vm";
-import { expect } from "vitest";
 import type { RecorderOf } from "../src/options.ts";
 import { clusterOf } from "../src/run.ts";
 import { type FaultKind, QUIET, type Schedule } from "../src/schedule.ts";
@@ -50,13 +50,14 @@ export class VmCluster {
 
   async run(seconds: number): Promise<void> {
     await this.world.run(this.world.nowUs + Math.round(seconds * SECOND_US));
-    expect(this.world.violations, this.log).toEqual([]);
+    const [violation] = this.world.violations;
+    if (violation !== undefined) assert.fail(`${violation.invariant}: ${violation.message}\n${this.log}`);
   }
 
   async runUntil(isReached: () => boolean, limitSeconds = 30): Promise<void> {
     const endUs = this.world.nowUs + limitSeconds * SECOND_US;
     while (!isReached() && this.world.nowUs < endUs) await this.run(0.05);
-    expect(isReached(), this.log).toBe(true);
+    assert.ok(isReached(), `not reached in ${limitSeconds} s:\n${this.log}`);
   }
 
   /**
@@ -82,7 +83,7 @@ export class VmCluster {
   }
 
   apply(fault: FaultKind): void {
-    expect(applyFault(this.world, fault), fault.kind).toBe(true);
+    assert.ok(applyFault(this.world, fault), `${fault.kind} had no target`);
   }
 
   powerCut(node: NodeId, seconds: number): void {

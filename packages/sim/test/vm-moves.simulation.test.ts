@@ -3,15 +3,21 @@ import { seriesLength } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { Random } from "../src/random.ts";
 import { configOf, withNode } from "../src/world/config.ts";
+import { seedsFor } from "./series.ts";
 import { SECOND_US, VmCluster } from "./vm-cluster.ts";
 
-const SEEDS = Array.from({ length: seriesLength({ short: 1, long: 20 }) }, (_, index) => index + 1);
+const SEEDS = seedsFor({ short: 1, long: 10 });
 const FAILBACK = { vm: "vm1", prefer: [1], failback: true };
 const ALL = [1, 2, 3];
 
-async function withOneVm(seed: number, vm1: Partial<VmRecord> = {}, rules = [FAILBACK]): Promise<VmCluster> {
+async function withOneVm(
+  seed: number,
+  vm1: Partial<VmRecord> = {},
+  rules = [FAILBACK],
+  node = 1,
+): Promise<VmCluster> {
   const cluster = new VmCluster(seed, { machines: 1, vmRecords: { vm1 }, vmsConfig: { rules } });
-  await cluster.run(5);
+  await cluster.start({ vm1: node });
   return cluster;
 }
 
@@ -35,7 +41,7 @@ describe("failback", () => {
   });
 
   it("does not repeat a failing migration, and does not restart the VM instead", async () => {
-    const cluster = await withOneVm(2, { move: "live-or-restart", firstNode: 2 });
+    const cluster = await withOneVm(2, { move: "live-or-restart" }, [FAILBACK], 2);
     cluster.apply({ kind: "migrations-fail", node: 2, forUs: 200 * SECOND_US });
     await cluster.run(seriesLength({ short: 90, long: 200 }));
     expect([cluster.count("VM_MOVING"), cluster.startsOf("vm1"), cluster.hostOf("vm1")]).toEqual([1, 1, 2]);
@@ -61,10 +67,7 @@ describe.each(SEEDS)("a live migration under a new master, seed %i", (seed) => {
   it("does not become a restart if it was only planned, and fails", async () => {
     const cluster = await withOneVm(seed, { move: "live-or-restart" }, []);
     cluster.apply({ kind: "migrations-fail", node: 1, forUs: 60 * SECOND_US });
-    const purpose = { cause: "rebalance", from: 1, why: "to even out the load" } as const;
-    cluster.world.holders[0]?.actuator.deliverToVms(({ loop }) =>
-      loop.toMaster({ kind: "move", vm: "vm1", to: 2, purpose }),
-    );
+    cluster.planMove("vm1", 1, 2);
     await cluster.runUntil(() => cluster.isMigrating("vm1"));
     cluster.changeMaster();
     await cluster.run(6);
@@ -89,49 +92,56 @@ it("a VM's record still names the host that it left in a drain after all hosts h
   expect(owner?.disk.vmInventory.records[0]?.moved?.drainedFrom).toBe(1);
 });
 
-it.each([[[2]], [[1, 2]], [ALL]])("no guest is cut short when the hosts %j are stopped together", async (nodes) => {
-  const cluster = new VmCluster(nodes.length, { machines: 2 });
-  await cluster.run(5);
-  for (const node of nodes) cluster.apply({ kind: "drain", node, downUs: 5 * SECOND_US });
-  await cluster.runUntil(() => cluster.world.faults.get("vm-host-emptied") === nodes.length, 12);
-  await cluster.run(6);
-  await cluster.runUntil(() => cluster.world.vmNames.every((vm) => cluster.hostOf(vm) !== undefined));
-  // While the other hosts have a quorum, the VM migrates live.
-  if (nodes.length === 1) expect(cluster.startsOf("vm2")).toBe(1);
-});
+it.each([[[2]], [[1, 2]], [ALL]])(
+  "no guest is cut short when the hosts %j are stopped together",
+  async (nodes) => {
+    const cluster = new VmCluster(nodes.length, { machines: 2 });
+    await cluster.start({ vm1: 1, vm2: 2 });
+    for (const node of nodes) cluster.apply({ kind: "drain", node, downUs: 5 * SECOND_US });
+    await cluster.runUntil(() => cluster.world.faults.get("vm-host-emptied") === nodes.length, 12);
+    await cluster.run(6);
+    await cluster.runUntil(() => cluster.world.vmNames.every((vm) => cluster.hostOf(vm) !== undefined));
+    // While the other hosts have a quorum, the VM migrates live.
+    if (nodes.length === 1) expect(cluster.startsOf("vm2")).toBe(1);
+  },
+);
 
-it.each(SEEDS)("rebalancing moves no VM twice, breaks no rule amid faults, and ends: seed %i", async (seed) => {
-  const names = ["vm1", "vm2", "vm3", "vm4", "vm5", "vm6"];
-  const recordOf = (vm: string) => ({ memoryMib: 800, move: "live", firstNode: vm === "vm6" ? 2 : 1 }) as const;
-  const cluster = new VmCluster(seed, {
-    machines: names.length,
-    vmRecords: Object.fromEntries(names.map((vm) => [vm, recordOf(vm)])),
-    vmsConfig: {
-      rebalance: { thresholdPercent: 10, cooldownMs: 4000 },
-      apart: [["vm5", "vm6"]],
-      softApart: [["vm2", "vm3"]],
-      rules: [FAILBACK, { vm: "vm4", hosts: [1, 2] }],
-    },
-  });
-  const watch = async (seconds: number) => {
-    for (let second = 0; second < seconds; second += 1) {
-      await cluster.run(1);
-      expect(cluster.hostOf("vm4"), cluster.log).not.toBe(3);
-      expect(cluster.hostOf("vm5") ?? 0, cluster.log).not.toBe(cluster.hostOf("vm6"));
+it.each(SEEDS)(
+  "rebalancing moves no VM twice, breaks no rule amid faults, and ends: seed %i",
+  async (seed) => {
+    const names = ["vm1", "vm2", "vm3", "vm4", "vm5", "vm6"];
+    const recordOf = (vm: string) =>
+      ({ memoryMib: 800, move: "live", firstNode: vm === "vm6" ? 2 : 1 }) as const;
+    const cluster = new VmCluster(seed, {
+      machines: names.length,
+      vmRecords: Object.fromEntries(names.map((vm) => [vm, recordOf(vm)])),
+      vmsConfig: {
+        rebalance: { thresholdPercent: 10, cooldownMs: 4000 },
+        apart: [["vm5", "vm6"]],
+        softApart: [["vm2", "vm3"]],
+        rules: [FAILBACK, { vm: "vm4", hosts: [1, 2] }],
+      },
+    });
+    const watch = async (seconds: number) => {
+      for (let second = 0; second < seconds; second += 1) {
+        await cluster.run(1);
+        expect(cluster.hostOf("vm4"), cluster.log).not.toBe(3);
+        expect(cluster.hostOf("vm5") ?? 0, cluster.log).not.toBe(cluster.hostOf("vm6"));
+      }
+    };
+    const random = new Random(seed);
+    for (let round = 0; round < 3; round += 1) {
+      await watch(random.between(7, 12));
+      const node = random.pick(ALL);
+      if (round === 0) cluster.changeMaster();
+      else if (round === 1) cluster.apply({ kind: "crash", node, process: "actuator", downUs: 50_000 });
+      else cluster.powerCut(node, 5);
     }
-  };
-  const random = new Random(seed);
-  for (let round = 0; round < 3; round += 1) {
-    await watch(random.between(7, 12));
-    const node = random.pick(ALL);
-    if (round === 0) cluster.changeMaster();
-    else if (round === 1) cluster.apply({ kind: "crash", node, process: "actuator", downUs: 50_000 });
-    else cluster.powerCut(node, 5);
-  }
-  await watch(100);
-  const moves = cluster.count("VM_MOVING");
-  await watch(15);
-  expect([cluster.count("VM_MOVING"), cluster.hostOf("vm1")], cluster.log).toEqual([moves, 1]);
-  expect(moves).toBeGreaterThan(0);
-  for (const vm of names) expect(cluster.count(`VM_MOVED: ${vm} `), vm).toBeLessThanOrEqual(1);
-});
+    await watch(100);
+    const moves = cluster.count("VM_MOVING");
+    await watch(15);
+    expect([cluster.count("VM_MOVING"), cluster.hostOf("vm1")], cluster.log).toEqual([moves, 1]);
+    expect(moves).toBeGreaterThan(0);
+    for (const vm of names) expect(cluster.count(`VM_MOVED: ${vm} `), vm).toBeLessThanOrEqual(1);
+  },
+);

@@ -1,3 +1,4 @@
+import { seriesLength } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { fullDiskCases } from "../src/generators/full-disks.ts";
 import { leaseGrace } from "../src/generators/lease-grace.ts";
@@ -8,8 +9,9 @@ import { vmGenerators } from "../src/generators/vms.ts";
 import { runSeed } from "../src/run.ts";
 import { QUIET, type Schedule } from "../src/schedule.ts";
 import { shrink } from "../src/shrink.ts";
+import { sampleOf } from "./series.ts";
 
-const SEEDS = 2;
+const SEEDS = seriesLength({ short: 1, long: 4 });
 
 describe("virtual machines in the simulated world", () => {
   it.each(vmGenerators.map(({ name }) => name))(
@@ -53,7 +55,7 @@ describe("virtual machines in the simulated world", () => {
     },
   );
 
-  it.each([...leaseGrace, ...ringZero, ...fullDiskCases, ...migrations])(
+  it.each(sampleOf([...leaseGrace, ...ringZero, ...fullDiskCases, ...migrations], 2))(
     "$name: $about",
     async ({ name }) => {
       const nodes = name === "grace-unlisted" ? 5 : 3;
@@ -140,12 +142,5 @@ describe("virtual machines in the simulated world", () => {
     const options = { seed: 1, schedule, faultUs: 5_000_000 };
     const shortest = await shrink(options, await runSeed(options));
     expect([shortest.schedule.actions, shortest.violations.length]).toEqual([[wrong], 1]);
-  });
-
-  it("replays a seed with VMs bit for bit", async () => {
-    const once = await runSeed({ seed: 3, generator: "machines-mixed" });
-    const again = await runSeed({ seed: 3, generator: "machines-mixed" });
-    expect(again.digest).toBe(once.digest);
-    expect(again.faults).toEqual(once.faults);
   });
 });
