@@ -169,7 +169,7 @@ export const VM_GUARDS = guards({
     note: "Two belts, removed together: the copy and its gate each wait for the word.",
   },
   "a-target-only-looks": {
-    rule: "The target of a live migration reaches its storage, never the network, before it owns the VM (ADR 17).",
+    rule: "The target of a live migration reaches its storage, never the network, before it owns the VM (ADR 97).",
     edits: [
       {
         file: GATES,
