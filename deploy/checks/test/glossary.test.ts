@@ -29,6 +29,8 @@ const RELEASED_NAMES = [
   /machines-unwell-|two-hosts-short-reign|repeated-ballot-not-heard/g,
   // A line of nats-server.conf. The server is reloaded whenever that file's text changes.
   /# Whoever has a certificate/g,
+  // A sentence that stored journals have.
+  /is moved live from node/g,
 ];
 
 /** Maps each word in the glossary's table "Retired words" to its replacement. */
