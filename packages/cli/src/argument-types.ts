@@ -1,5 +1,5 @@
-import { parseMoment } from "@quorate/queries";
-import { NodeIdSchema, RELOCATE_AFTER_MAXIMUM_MS } from "@quorate/contracts";
+import { parseMoment, parseRelocateAfter } from "@quorate/queries";
+import { NodeIdSchema, QuorateError } from "@quorate/contracts";
 import { spanMs } from "@quorate/corosync-conf";
 import { InvalidArgumentError, Option } from "commander";
 
@@ -34,16 +34,12 @@ export function moment(text: string): number {
   return atMs;
 }
 
-/** A time with a unit, or milliseconds as in the configuration. A small bare number is refused: it usually means seconds. */
 export function relocateAfter(typed: string): number | "default" {
-  const text = typed.trim().toLowerCase();
-  if (text === "default") return text;
-  const isBare = /^\d+$/.test(text);
-  const ms = isBare ? Number(text) : spanMs(text);
-  if (ms === null || ms > RELOCATE_AFTER_MAXIMUM_MS)
-    throw new InvalidArgumentError("Give a time of at most 24h (30s, 2m), 0, or default.");
-  if (isBare && ms > 0 && ms < 1000) throw new InvalidArgumentError(`Give a unit: ${ms}s or ${ms}ms.`);
-  return ms;
+  try {
+    return parseRelocateAfter(typed) ?? "default";
+  } catch (error) {
+    throw error instanceof QuorateError ? new InvalidArgumentError(error.hint) : error;
+  }
 }
 
 /** Returns milliseconds. A bare number is refused: it means those in the configuration, and seconds in most tools. */

@@ -168,7 +168,7 @@ export {
   NOT_CONFIGURED,
   refuseUnlessStoppedWhileHeld,
 } from "./commands/plan.ts";
-export { planPolicy, type Policies, policiesText } from "./commands/policy.ts";
+export { planPolicy, type Policies, policiesText, type RulesFacts } from "./commands/policy.ts";
 export { planRename, vmToRename } from "./commands/rename.ts";
 export { planRestart, type RestartOrder, restartingHost } from "./commands/restart.ts";
 export { planStart, type StartRequest, startSentences } from "./commands/start.ts";

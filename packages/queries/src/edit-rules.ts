@@ -45,3 +45,7 @@ export function rulesRefusal(problems: EditedRules["warnings"]): QuorateError {
     [...remedies].join(" "),
   );
 }
+
+export function warningLines({ warnings }: Pick<EditedRules, "warnings">): string[] {
+  return warnings.map(({ what, remedy }) => `warning: ${what}; ${remedy}`);
+}

@@ -175,4 +175,8 @@ export {
   shutdownLimitNotes,
 } from "./vm/activity.ts";
 export { moveObstacles } from "./vm/move-obstacles.ts";
-export { type EditedRules, editRules, type RulesEdit, rulesRefusal } from "./edit-rules.ts";
+export { type EditedRules, editRules, type RulesEdit, rulesRefusal, warningLines } from "./edit-rules.ts";
+export { requireVmRules } from "./vm/require-rules.ts";
+export { vmNamed } from "./vm/named.ts";
+export { committedRevision, refuseWithoutQuorum } from "./committed-revision.ts";
+export { parseRelocateAfter } from "./vm/relocate-after.ts";

@@ -30,6 +30,7 @@ export { Bus, type BusSubscription } from "./bus/bus.ts";
 export { type BusAccess, followGrants } from "./bus/follow-grants.ts";
 export type { Answer, RequestBody } from "./bus/requests.ts";
 export { BusCredentialsSchema, readBusCredentials } from "./bus/credentials.ts";
+export { RECONNECTING, repeatIfUnanswered, retryTransient } from "./bus/retry.ts";
 export { breakRoute } from "./bus/break-route.ts";
 export { type EventInput, EventPublisher } from "./bus/event-publisher.ts";
 

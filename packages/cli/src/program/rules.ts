@@ -79,7 +79,7 @@ export function addPolicy(vm: Command, output: NamingOutput, setAction: SetActio
     };
     const texts = policy.opts<Partial<Record<string, string>>>();
     const typed = Object.fromEntries(
-      flags.filter(({ name }) => name in texts).map(({ key, name }) => [key, texts[name]]),
+      flags.filter(({ name }) => name in texts).map(({ key, name }) => [key, texts[name] ?? ""]),
     );
     const name = policy.args[0] ?? "";
     if (clears || Object.keys({ ...policies, ...typed }).length > 0)

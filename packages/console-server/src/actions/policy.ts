@@ -6,7 +6,9 @@ import {
   VmMoveSchema,
   type VmRule,
   type VmRuleKey,
+  type VmCommand,
 } from "@quorate/contracts";
+import { parseRelocateAfter } from "@quorate/queries";
 import { z } from "zod";
 import { FlagField, isSet } from "./fields.ts";
 
@@ -72,23 +74,18 @@ export function policyOptions(fields: PolicyFields): string[] {
   ];
 }
 
-const MOVES = {
-  live: "It is only live-migrated.",
-  restart: "It is moved by shutting it down and starting it on the other host.",
-  "live-or-restart": "It is live-migrated, and moved by a restart where that fails.",
-} as const;
-
-export function policyText(vm: string, fields: PolicyFields): string {
-  const { prio, move } = fields;
-  const rules = rulesIn(fields).map(([key, text]) => `${key}: ${text === "" ? "none" : text}`);
-  return [
-    ...(prio === undefined
-      ? []
-      : [`${vm} gets the priority ${prio}: after a failure, higher ones start first.`]),
-    ...(move === undefined ? [] : [MOVES[move]]),
-    ...(rules.length === 0 ? [] : [`${vm} gets these rules: ${rules.join("; ")}.`]),
-    ...(isSet(fields.clear_rules) ? [`Any other rule of ${vm} is reset.`] : []),
-  ].join(" ");
+/** The command that these options stand for. Throws QuorateError USAGE. */
+export function policyCommand(vm: string, fields: PolicyFields): VmCommand {
+  const { relocate_after: wait, ...rules } = Object.fromEntries(rulesIn(fields));
+  return {
+    kind: "policy",
+    vm,
+    prio: fields.prio,
+    move: fields.move,
+    relocateAfterMs: wait === undefined ? undefined : parseRelocateAfter(wait),
+    rules,
+    clearsRules: isSet(fields.clear_rules),
+  };
 }
 
 function rulesIn(fields: PolicyFields): [key: string, text: string][] {

@@ -8,7 +8,7 @@ import {
 } from "@quorate/contracts";
 import { matchName } from "@quorate/queries";
 import { commandLineOf, isForced, type VmAction } from "./actions.ts";
-import { policyText } from "./policy.ts";
+import { policyCommand } from "./policy.ts";
 
 type Sentences = Pick<ActionPreview, "effects" | "obstacles">;
 
@@ -54,9 +54,8 @@ function sentencesOf(
       return planned((vm) => ({ kind: "forget", vm, force }), action.vm);
     case "vm.move":
       return planned((vm) => ({ kind: "move", vm, to: action.node, force }), action.vm);
-    // Only the command line reads typed rules, so this repeats the form's fields.
     case "vm.policy":
-      return described(policyText(action.vm, action));
+      return planned((vm) => policyCommand(vm, action), action.vm);
     // The XML is too long for a query string, so there is nothing to plan from.
     case "vm.define":
       return described(

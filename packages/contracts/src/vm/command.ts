@@ -4,6 +4,7 @@ import { NodeIdSchema } from "../cluster-config.ts";
 import { MovePurposeSchema } from "./balancing.ts";
 import { MigrationBandwidthSchema } from "./migration.ts";
 import { VmIdSchema, VmMoveSchema } from "./record.ts";
+import { VmRulesSchema } from "./rules.ts";
 
 /** The guest is forced off instead of asked to shut down. The caller asks its host for that with `machine-force-off`. */
 const force = z.boolean().optional();
@@ -41,6 +42,10 @@ export const VmCommandSchema = z.discriminatedUnion("kind", [
     move: VmMoveSchema.optional(),
     /** Null restores the cluster's value. */
     relocateAfterMs: z.int().min(0).nullable().optional(),
+    /** The text of each rule's flag that was given, by the rule's key. */
+    rules: z.record(z.string(), z.string()).optional(),
+    /** The rules that were not given are removed. */
+    clearsRules: z.boolean().optional(),
   }),
   z.object({
     kind: z.literal("move"),
@@ -65,6 +70,26 @@ export const PlanSentencesSchema = z.object({
   notes: z.array(z.string()),
 });
 export type PlanSentences = z.infer<typeof PlanSentencesSchema>;
+
+/** What `vm policy` finds and changes. */
+export const PolicyChangeSchema = z.object({
+  isChanged: z.boolean(),
+  /** The host that has the VM's record. Null if only the configuration names the VM. */
+  node: NodeIdSchema.nullable(),
+  /** The policies of the VM's record before the command, if the command changes them. */
+  previous: z.object({ prio: z.int(), move: VmMoveSchema, relocateAfterMs: z.int().nullable() }).optional(),
+  /** Missing unless the command sets rules. */
+  rules: z
+    .object({
+      before: VmRulesSchema.optional(),
+      after: VmRulesSchema.optional(),
+      warnings: z.array(z.string()),
+      /** The version of the configuration, if one was committed. */
+      version: z.int().optional(),
+    })
+    .optional(),
+});
+export type PolicyChange = z.infer<typeof PolicyChangeSchema>;
 
 /** The VMs of one command are committed in batches of this size, each of which may wait for a quorum and for the hosts. */
 export const COMMAND_BATCH_SIZE = 50;

@@ -41,6 +41,8 @@ export interface VmStatus {
   /** Why the master cannot start or move the VM. */
   readonly blocked: string | null;
   readonly diskConflict: DiskConflict | undefined;
+  /** The only hosts that have its disks. Empty for shared storage. */
+  readonly diskHosts: readonly NodeId[];
   /** The VMs that it starts after, and how long it waits for them, as text. */
   readonly after: readonly VmId[];
   readonly afterTimeout: string;

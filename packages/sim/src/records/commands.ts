@@ -126,13 +126,13 @@ function writesFor(site: Site, vm: string, command: Command): Write[] {
     case "forget":
       return asking({ wanted: "undefined" }, planForget(view, NO_STATUS, NOT_CONFIGURED, request));
     case "wait-none":
-      return asking({}, planPolicy(view, { ...request, relocateAfterMs: 0 }));
+      return asking({}, planPolicy(view, NO_STATUS, null, { ...request, relocateAfterMs: 0 }));
     case "wait-long": {
       const relocateAfterMs = Math.round((1.5 * host.world.relocateAfterUs) / 1000);
-      return asking({}, planPolicy(view, { ...request, relocateAfterMs }));
+      return asking({}, planPolicy(view, NO_STATUS, null, { ...request, relocateAfterMs }));
     }
     case "wait-default":
-      return asking({}, planPolicy(view, { ...request, relocateAfterMs: null }));
+      return asking({}, planPolicy(view, NO_STATUS, null, { ...request, relocateAfterMs: null }));
     case "define":
       return defineWrites(site, view, vm);
     case "rename":

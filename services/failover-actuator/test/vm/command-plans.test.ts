@@ -5,6 +5,7 @@ import {
   NOT_CONFIGURED,
   planForget,
   planMove,
+  planPolicy,
   planRestart,
   planStart,
   planStop,
@@ -180,4 +181,14 @@ it("forgets a VM with its section, or only the section of a name that no VM has"
   });
   expect(forget("gone")).toMatchObject({ writes: [], removesRules: true });
   expect(() => forget("gone", { ...configured, hasSection: false })).toThrow(refusal("MACHINE_UNKNOWN"));
+});
+
+it("limits a VM only to hosts of which one has its disks, and says if it runs on another", () => {
+  const limit = (vm: string, ...hosts: number[]) => {
+    const rules = { hasSection: false, changes: {}, before: undefined, after: { vm, hosts }, warnings: [] };
+    return planPolicy(viewOf(known()), statusOf(known()), rules, { vm, by: null });
+  };
+  expect(() => limit("disk", 2, 8)).toThrow(refusal("UNSAFE", "only on node 4"));
+  expect(limit("disk", 4)).toMatchObject({ notes: [], writes: [], change: { isChanged: true } });
+  expect(limit("web", 4).notes).toEqual([mentioning("quorate vm move web 4")]);
 });

@@ -39,7 +39,8 @@ describe("a command", () => {
     }));
     host.bus.serve("config-distributor", "propose", (proposal) => {
       if (failure !== null) throw failure;
-      text = proposal.text;
+      const withoutVersion = (each: string) => each.replace(/^\s*config_version.*\n/m, "");
+      if (withoutVersion(proposal.text) !== withoutVersion(text)) text = proposal.text;
       return { ref: ref() };
     });
     for (const [index, vm] of ["a", "b"].entries()) {
@@ -80,6 +81,31 @@ describe("a command", () => {
     expect(text).toMatch(/name: c\n[^]*after: c/);
     await send({ kind: "forget", vm: "c" });
     expect([wantedOf("a", "c"), text.includes("max_restarts")]).toEqual([["undefined", "undefined"], false]);
+  });
+
+  it("sets a policy and rules, says what it changes, and changes nothing a second time", async () => {
+    const command = { kind: "policy", vm: "a", prio: 7, rules: { max_restarts: "9" } } as const;
+    const rules = { before: { maxRestarts: 5 }, after: { maxRestarts: 9 } };
+    const planned = {
+      outcome: ["a on node 4 has the priority 7."],
+      policy: { isChanged: true, previous: { prio: 0 }, rules },
+    };
+    expect(await send(command, true)).toMatchObject(planned);
+    expect(await send(command)).toMatchObject(planned);
+    expect([host.components.records.desired["a"]?.record.prio, text]).toEqual([
+      7,
+      mentioning("max_restarts: 9"),
+    ]);
+    const { version } = site.records.ref;
+    expect(await send(command)).toMatchObject({ policy: { isChanged: false }, machines: [{ node: 4 }] });
+    expect(site.records.ref.version).toBe(version);
+  });
+
+  it("sets no policy if its rules cannot hold", async () => {
+    await expect(send({ kind: "policy", vm: "a", prio: 7, rules: { after: "B" } })).rejects.toMatchObject({
+      message: mentioning("cycle"),
+    });
+    expect(host.components.records.desired["a"]?.record.prio).toBe(0);
   });
 
   it("is refused before any commit if both names have rules", async () => {

@@ -1,9 +1,8 @@
 import type { ClusterConfig } from "@quorate/contracts";
 import { type ConfDocument, withMissingSettings } from "@quorate/corosync-conf";
-import { type NodeDirs, parseConfiguration } from "@quorate/queries";
+import { type NodeDirs, parseConfiguration, requireVmRules } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import { propose } from "../config/change.ts";
-import { requireVmRules } from "../rules/feature.ts";
 
 interface Configuration {
   readonly config: ClusterConfig;

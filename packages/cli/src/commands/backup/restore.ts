@@ -18,11 +18,10 @@ import {
   quotedForShell,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { type Bus, issuer } from "@quorate/runtime";
+import { type Bus, issuer, repeatIfUnanswered } from "@quorate/runtime";
 import { readBackup, type SavedVm } from "./backup-file.ts";
 import type { NamingOutput } from "../../naming-output.ts";
 import { type CommandResult, failureText } from "../../output.ts";
-import { repeatIfUnanswered } from "../../retry.ts";
 import { withBus } from "../config/change.ts";
 import { notesText } from "../vm/definition-notes.ts";
 import {

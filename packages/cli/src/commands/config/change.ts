@@ -8,14 +8,17 @@ import {
   parseConfiguration,
   type NodeDirs,
   wasKeyListed,
+  requireVmRules,
+  committedRevision,
+  refuseWithoutQuorum,
 } from "@quorate/queries";
 import {
   type ConfigRef,
   issuedBy,
-  type NodeId,
   QuorateError,
   type QuorumMessage,
   type Reason,
+  type NodeId,
 } from "@quorate/contracts";
 import {
   type ConfDocument,
@@ -25,10 +28,8 @@ import {
   setNodePrio,
   withHostKeysOf,
 } from "@quorate/corosync-conf";
-import { type Bus, issuer } from "@quorate/runtime";
+import { type Bus, issuer, retryTransient } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
-import { retryTransient } from "../../retry.ts";
-import { requireVmRules } from "../rules/feature.ts";
 import { refuseRevokedKeys } from "./revocations.ts";
 
 const STATUS_LIMIT_MS = 1000;
@@ -71,45 +72,12 @@ export function nextText(running: string, version: number, edit: Edit, changesKe
   return text;
 }
 
-/**
- * Returns the committed revision. Throws QuorateError if no master has announced it, or if this node has not fetched it
- * yet.
- */
-async function committedRevision(bus: Bus, nodeId: NodeId): Promise<{ base: ConfigRef; running: string }> {
-  const {
-    committed: base,
-    stored,
-    text,
-  } = await bus.request("config-distributor", "status", nodeId, {}, STATUS_LIMIT_MS);
-  if (base === null) {
-    const answer = await bus
-      .request("quorum-evaluator", "status", nodeId, {}, STATUS_LIMIT_MS)
-      .catch(() => null);
-    if (answer !== null) refuseWithoutQuorum(answer.quorum);
-    throw new QuorateError(
-      "NOT_MASTER",
-      "The configuration cannot be changed now: there is no master, or it has just been elected.",
-      "Try again in a few seconds. `quorate status` shows whether there is a master.",
-    );
-  }
-  if (base.digest !== stored.digest) {
-    throw new QuorateError(
-      "CONFIG_STALE",
-      `This node still has version ${stored.version} of the configuration; version ${base.version} is in force.`,
-      "It is being fetched. Try again in a few seconds, or on the master.",
-    );
-  }
-  return { base, running: text };
-}
-
 export interface Committed extends CommandResult {
   readonly json: { ref: ConfigRef; changed: boolean; reason?: Reason };
 }
 
 export interface ChangeOptions {
   readonly changesKeys?: boolean;
-  /** The edit only renames a VM in its rules, or restores them, so it needs no feature that they did not need. */
-  readonly keepsRules?: boolean;
   /**
    * The edit replaces the whole file. It is not retried after a concurrent change, which it would undo; other edits
    * are.
@@ -124,7 +92,7 @@ export async function propose(
   paths: NodeDirs,
   reason: Reason,
   edit: Edit,
-  { changesKeys = false, keepsRules = false, replacesFile = false, dryRun = false }: ChangeOptions = {},
+  { changesKeys = false, replacesFile = false, dryRun = false }: ChangeOptions = {},
 ): Promise<Committed> {
   return withBus(paths, async (bus, { nodeId }) => {
     const change = async () => {
@@ -132,7 +100,7 @@ export async function propose(
       const text = nextText(running, base.version + 1, edit, changesKeys);
       const configOf = (each: string) => parseConfiguration(each, "running.conf").config;
       const [before, after] = [configOf(running), configOf(text)];
-      if (!keepsRules) await requireVmRules(bus, nodeId, { before, after });
+      await requireVmRules(bus, nodeId, { before, after });
       if (replacesFile)
         await refuseRevokedKeys(after, before, (key) => wasKeyListed(bus, nodeId, before, key));
       if (dryRun) {
@@ -145,16 +113,6 @@ export async function propose(
     };
     return replacesFile ? retryTransient(change, ["NOT_MASTER"]) : retryTransient(change);
   });
-}
-
-/** Throws QuorateError NOT_QUORATE if this node has no quorum. Unlike an election, that does not pass by waiting. */
-function refuseWithoutQuorum({ quorate, votes }: Pick<QuorumMessage, "quorate" | "votes">): void {
-  if (quorate !== "no") return;
-  throw new QuorateError(
-    "NOT_QUORATE",
-    `This node has no quorum (${votes.present} of ${votes.total} votes, ${votes.quorum} needed), so nothing can be changed from here.`,
-    "Run this command on a node that has one. If none has, bring nodes or their network back: `quorate status` lists those that are missing.",
-  );
 }
 
 function committedResult(base: ConfigRef, ref: ConfigRef, reason: Reason): Committed {

@@ -7,9 +7,9 @@ import {
   setMachinesKeys,
   valueForFile,
 } from "@quorate/corosync-conf";
-import type { NodeDirs } from "@quorate/queries";
+import { type NodeDirs, warningLines } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
-import { changeRules, warningLines } from "../rules/change-rules.ts";
+import { changeRules } from "../rules/change-rules.ts";
 
 const ROWS = CONFIG_REFERENCE.filter(({ section }) => section === "machines");
 

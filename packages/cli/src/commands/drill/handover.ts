@@ -1,3 +1,4 @@
+import { retryTransient } from "@quorate/runtime";
 import {
   type Drill,
   findNode,
@@ -22,7 +23,6 @@ import type { CommandResult } from "../../output.ts";
 import { moveMaster } from "../config/change.ts";
 import type { Prompt } from "../../prompt.ts";
 import { nextMasterAfter } from "../node/drain.ts";
-import { retryTransient } from "../../retry.ts";
 
 export interface DrillOptions {
   /** The nodes to hand over to. If empty, the node that would become master next. */

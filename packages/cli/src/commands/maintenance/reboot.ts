@@ -10,10 +10,9 @@ import {
 } from "@quorate/core-maintenance";
 import { type ClusterState, commitRuns, observeHosts, observeVms, readCluster } from "@quorate/maintenance";
 import { findNode, type NodeDirs, rebootText } from "@quorate/queries";
-import { type Bus, issuer } from "@quorate/runtime";
+import { type Bus, issuer, retryTransient } from "@quorate/runtime";
 import type { CommandResult, Output } from "../../output.ts";
 import { confirm } from "../../prompt.ts";
-import { retryTransient } from "../../retry.ts";
 import { configurationInForce, withBus } from "../config/change.ts";
 import { linesText } from "../replication/dialogue.ts";
 import { planLines } from "./reboot-plan-text.ts";

@@ -12,10 +12,16 @@ import {
   recentStops,
   recentStopsText,
 } from "@quorate/queries";
-import { type Bus, DEFAULT_CONFIG_FILE, DEFAULT_RUN_DIR, issuer, readNodeFile } from "@quorate/runtime";
+import {
+  type Bus,
+  DEFAULT_CONFIG_FILE,
+  DEFAULT_RUN_DIR,
+  issuer,
+  readNodeFile,
+  retryTransient,
+} from "@quorate/runtime";
 import type { CommandResult, Output } from "../../output.ts";
 import { confirm } from "../../prompt.ts";
-import { retryTransient } from "../../retry.ts";
 import { withBus } from "../config/change.ts";
 import { linesText } from "../replication/dialogue.ts";
 

@@ -1,8 +1,7 @@
 /** Restarts a VM that cannot be switched to its replicated disks while it runs. */
 import { nullIfExpected, QuorateError, quotedForShell } from "@quorate/contracts";
 import { ASK_LIMIT_MS, fetchVmKnowledge, stateText, stopNotes, type VmLine, vmLines } from "@quorate/queries";
-import { issuer } from "@quorate/runtime";
-import { retryTransient } from "../../retry.ts";
+import { issuer, retryTransient } from "@quorate/runtime";
 import { ForcedStops } from "../vm/forced-stops.ts";
 import type { CopyLog } from "./copy-log.ts";
 import { type Dialogue, lineIn } from "./dialogue.ts";

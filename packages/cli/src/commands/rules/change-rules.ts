@@ -27,7 +27,3 @@ export async function changeRules(
   );
   return { ...edited, changed: json.changed, version: json.ref.version };
 }
-
-export function warningLines({ warnings }: Pick<EditedRules, "warnings">): string[] {
-  return warnings.map(({ what, remedy }) => `warning: ${what}; ${remedy}`);
-}

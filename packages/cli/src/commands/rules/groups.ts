@@ -10,11 +10,12 @@ import {
   vmLines,
   type GroupLine,
   groupLines,
+  vmNamed,
 } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { formatTable } from "../../table.ts";
 import { configurationInForce } from "../config/change.ts";
-import { vmNamed, withVms } from "../vm/vms.ts";
+import { withVms } from "../vm/vms.ts";
 import { type ChangedRules, changeRules } from "./change-rules.ts";
 
 export async function createGroup(

@@ -1,7 +1,6 @@
 /** What `quorate vm policy --dry-run` would change. */
-import type { HostNames } from "@quorate/contracts";
+import type { HostNames, PolicyChange } from "@quorate/contracts";
 import { durationText } from "@quorate/corosync-conf";
-import type { VmLine } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { formatTable } from "../../table.ts";
 import type { Policies } from "@quorate/core-vm";
@@ -16,23 +15,13 @@ interface Change {
 
 type Rows = readonly (readonly [string, string | null])[];
 
-/** The policies in a VM's record. */
-export function policiesOf({ prio, move = "live", relocateAfterMs }: VmLine): Required<Policies> {
-  return { prio, move, relocateAfterMs: relocateAfterMs ?? null };
-}
-
-export function policyChanges(line: VmLine, policies: Policies): Change[] {
-  const now = policiesOf(line);
+function policyChanges(now: Required<Policies>, policies: Policies): Change[] {
   const rows = ({ prio, move, relocateAfterMs }: typeof now): Rows => [
     ["priority", String(prio)],
     ["move", move],
     ["relocate after", relocateAfterMs === null ? null : durationText(relocateAfterMs)],
   ];
   return differences(rows(now), rows({ ...now, ...policies }));
-}
-
-export function ruleChanges(before: VmLine["rules"], after: VmLine["rules"], hosts: HostNames): Change[] {
-  return differences(ruleRows(before, hosts), ruleRows(after, hosts));
 }
 
 function differences(before: Rows, after: Rows): Change[] {
@@ -44,10 +33,15 @@ function differences(before: Rows, after: Rows): Change[] {
 
 export function dryRunResult(
   vm: string,
-  changed: boolean,
-  changes: readonly Change[],
-  warnings: readonly string[],
+  policies: Policies,
+  { isChanged: changed, previous, rules }: PolicyChange,
+  hosts: HostNames,
 ): CommandResult {
+  const changes = [
+    ...(previous === undefined ? [] : policyChanges(previous, policies)),
+    ...differences(ruleRows(rules?.before, hosts), ruleRows(rules?.after, hosts)),
+  ];
+  const warnings = rules?.warnings ?? [];
   const rows = changes.map(({ setting, from, to }) => [
     "",
     setting,

@@ -17,8 +17,7 @@ import {
   unlessVmsOff,
   type VmKnowledge,
 } from "@quorate/queries";
-import type { Answer, Bus } from "@quorate/runtime";
-import { RECONNECTING, retryTransient } from "../../retry.ts";
+import { type Answer, type Bus, RECONNECTING, retryTransient } from "@quorate/runtime";
 import { unmetNeeds } from "./unmet-needs.ts";
 import { DISCOVER_LIMIT_MS } from "./vms.ts";
 

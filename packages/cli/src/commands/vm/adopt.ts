@@ -1,7 +1,7 @@
 import { fetchVmKnowledge, vmLines, type NodeDirs } from "@quorate/queries";
 import { EXIT_CODES, type NodeId, UNGATED_PROCESS_NOTE, printable, QuorateError } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { type Bus, issuer } from "@quorate/runtime";
+import { type Bus, issuer, retryTransient } from "@quorate/runtime";
 import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { confirm } from "../../prompt.ts";
@@ -9,7 +9,6 @@ import { DEFINE_LIMIT_MS } from "./define.ts";
 import { failedEntry, type LeftVm, summaryOf } from "./adopt-outcome.ts";
 import { notesText } from "./definition-notes.ts";
 import { planAdoption, POLL_MS, SETTLE_LIMIT_MS, type Step } from "./adopt-plan.ts";
-import { retryTransient } from "../../retry.ts";
 import { nodeNamed, withVms } from "./vms.ts";
 import { moveVm } from "./move.ts";
 import { pendingText } from "./pending.ts";

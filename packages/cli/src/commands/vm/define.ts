@@ -8,7 +8,7 @@ import {
   quotedForShell,
 } from "@quorate/contracts";
 import { coalesced } from "@quorate/contracts/jobs";
-import { type Bus, issuer, issuerForEach } from "@quorate/runtime";
+import { type Bus, issuer, issuerForEach, repeatIfUnanswered, retryTransient } from "@quorate/runtime";
 import { changesText, checkDefinitions } from "./definition-changes.ts";
 import {
   readDefinitionFile,
@@ -28,7 +28,6 @@ import {
 import type { CommandResult } from "../../output.ts";
 import type { ShowProgress } from "../../progress-bar.ts";
 import { sendInWindow } from "./request-window.ts";
-import { repeatIfUnanswered, retryTransient } from "../../retry.ts";
 import { asFailure, failuresExit, failuresJson, failuresText, isNodeFailure } from "./outcomes.ts";
 import { type DefinitionNotes, notesText } from "./definition-notes.ts";
 import { readStamp } from "./definition-stamp.ts";

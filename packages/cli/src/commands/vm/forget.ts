@@ -1,15 +1,14 @@
 import { QuorateError, quotedForShell } from "@quorate/contracts";
 import { vmsWithSection } from "@quorate/corosync-conf";
-import { fetchNamedVms, isActive, linesOf, type NodeDirs } from "@quorate/queries";
-import type { Bus } from "@quorate/runtime";
+import { fetchNamedVms, isActive, linesOf, type NodeDirs, vmNamed } from "@quorate/queries";
+import { type Bus, repeatIfUnanswered } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
-import { repeatIfUnanswered } from "../../retry.ts";
 import { configurationInForce } from "../config/change.ts";
 import { linesText } from "../replication/dialogue.ts";
 import { pendingJson, pendingText } from "./pending.ts";
 import { outcomeText, sendCommand } from "./send-command.ts";
 import { reachWanted } from "./start-stop.ts";
-import { vmNamed, withVms } from "./vms.ts";
+import { withVms } from "./vms.ts";
 import type { WaitOptions } from "./wait.ts";
 
 /** `quorate vm forget`. `confirm` is called with the plan before a shutdown, and throws to prevent it. */

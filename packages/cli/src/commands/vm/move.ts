@@ -17,11 +17,10 @@ import {
 } from "@quorate/contracts";
 import { refuseWithoutHost, runsOn } from "@quorate/core-vm";
 import { poll } from "@quorate/contracts/jobs";
-import { type Bus, issuer } from "@quorate/runtime";
+import { type Bus, issuer, retryTransient } from "@quorate/runtime";
 import { askToForceOff, ForcedStops, limitNotes } from "./forced-stops.ts";
 import { MoveLog } from "./move-log.ts";
 import type { CommandResult } from "../../output.ts";
-import { retryTransient } from "../../retry.ts";
 import { linesText } from "../replication/dialogue.ts";
 import { sendCommand } from "./send-command.ts";
 import { lineOf, nodeNamed, withVms } from "./vms.ts";

@@ -8,7 +8,7 @@ import {
   someNames,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { fetchVmKnowledge, linesOf, type NodeDirs, releasedOf, type VmLine } from "@quorate/queries";
+import { fetchVmKnowledge, linesOf, type NodeDirs, releasedOf, type VmLine, vmNamed } from "@quorate/queries";
 import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { type Dialogue, fetchLines, lineIn, REPLICATION_LIMIT_MS } from "../replication/dialogue.ts";
@@ -18,7 +18,6 @@ import { asFailure } from "./outcomes.ts";
 import { protectVms } from "./protection.ts";
 import { dependencyNotes } from "./release-notes.ts";
 import { requireNamesOrAll } from "./select-vms.ts";
-import { vmNamed } from "./vms.ts";
 
 const MASTER_WAIT = { everyMs: 100, limitMs: 5000 };
 

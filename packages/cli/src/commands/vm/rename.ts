@@ -1,9 +1,9 @@
 import { QuorateError, VmIdSchema } from "@quorate/contracts";
-import { fetchNamedVms, linesOf, matchName, type NodeDirs } from "@quorate/queries";
+import { fetchNamedVms, linesOf, matchName, type NodeDirs, vmNamed } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { pendingJson, pendingText } from "./pending.ts";
 import { outcomeText, sendCommand } from "./send-command.ts";
-import { vmNamed, withVms } from "./vms.ts";
+import { withVms } from "./vms.ts";
 
 /** `quorate vm rename`. Repeating the command completes one that has failed between the records and the configuration. */
 export async function renameVm(paths: NodeDirs, name: string, to: string): Promise<CommandResult> {

@@ -1,23 +1,27 @@
 /** Sends a command to this host's failover-actuator, which decides it and carries it out (ADR 112). */
-import { COMMAND_BATCH_SIZE, type PlanSentences, type VmCommand } from "@quorate/contracts";
+import { COMMAND_BATCH_SIZE, type PlanSentences, type VmCommand, QuorateError } from "@quorate/contracts";
 import { type Bus, issuer } from "@quorate/runtime";
 import { linesText } from "../replication/dialogue.ts";
 import { COMMAND_LIMIT_MS } from "./pending.ts";
 
-export function sendCommand(bus: Bus, command: VmCommand, { isDryRun = false } = {}) {
+export async function sendCommand(bus: Bus, command: VmCommand, { isDryRun = false } = {}) {
   const request = { command, isDryRun, by: issuer() };
-  return bus.request(
-    "failover-actuator",
-    "machine-command",
-    bus.nodeId,
-    request,
-    commitsOf(command) * COMMAND_LIMIT_MS,
-  );
+  const limitMs = commitsOf(command) * COMMAND_LIMIT_MS;
+  try {
+    return await bus.request("failover-actuator", "machine-command", bus.nodeId, request, limitMs);
+  } catch (error) {
+    if (!(error instanceof QuorateError) || error.code !== "BUS_UNREACHABLE") throw error;
+    // The bus does not tell a process that is down from one of 1.1.0, which does not know the request.
+    const hint = `${error.hint} After an upgrade, this host's processes have to be replaced first: quorate status -v`;
+    throw new QuorateError(error.code, error.message, hint, { cause: error });
+  }
 }
 
 /** The most commits that the command may wait for, one after the other. */
 function commitsOf(command: VmCommand): number {
   if ("vms" in command) return Math.ceil(command.vms.length / COMMAND_BATCH_SIZE);
+  // A change of the rules may have to be repeated and taken back.
+  if (command.kind === "policy") return 3;
   return command.kind === "forget" || command.kind === "rename" ? 2 : 1;
 }
 

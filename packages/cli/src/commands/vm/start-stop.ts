@@ -1,9 +1,8 @@
 /** `quorate vm start` and `quorate vm stop`. */
 import { quotedForShell } from "@quorate/contracts";
 import { isActive, type NodeDirs, type VmKnowledge, type VmLine } from "@quorate/queries";
-import type { Bus } from "@quorate/runtime";
+import { type Bus, repeatIfUnanswered } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
-import { repeatIfUnanswered } from "../../retry.ts";
 import { linesText } from "../replication/dialogue.ts";
 import { askToForceOff, ForcedStops } from "./forced-stops.ts";
 import { pendingJson, pendingText } from "./pending.ts";

@@ -15,7 +15,6 @@ import {
   type VmPlan,
   vmTable,
   migrationText,
-  matchName,
   type NetworkPlan,
   noOtherHostNotes,
   offerNotes,
@@ -35,10 +34,10 @@ import {
   unlessVmsOff,
   VmStates,
   groupLines,
+  vmNamed,
 } from "@quorate/queries";
-import { type HostNames, type NodeId, QuorateError, type ReceivedReason } from "@quorate/contracts";
+import { type HostNames, type NodeId, type ReceivedReason } from "@quorate/contracts";
 import { policiesText } from "@quorate/core-vm";
-import { nearestWord } from "@quorate/corosync-conf";
 import type { Bus } from "@quorate/runtime";
 import { deviceRows } from "./device-rows.ts";
 import { diskRows } from "./disk-rows.ts";
@@ -137,15 +136,6 @@ export function lineOf(lines: readonly VmLine[], wanted: string): VmLine {
     wanted,
   );
   return lines.find(({ vm }) => vm === name) as VmLine;
-}
-
-/** Like `lineOf`, for a list of names. */
-export function vmNamed(names: readonly string[], wanted: string): string {
-  const name = matchName(names, wanted);
-  if (name !== undefined) return name;
-  const near = nearestWord(wanted, names);
-  const hint = `${near === undefined ? "" : `Did you mean ${near}? `}See: quorate vm list`;
-  throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${wanted}.`, hint);
 }
 
 export async function nodeNamed(bus: Bus, nodeId: NodeId, wanted: string): Promise<NodeId> {

@@ -11,7 +11,7 @@ import {
   VmMoveSchema,
   VmRecordSchema,
 } from "../../vm/record.ts";
-import { PlanSentencesSchema, VmCommandSchema } from "../../vm/command.ts";
+import { PlanSentencesSchema, PolicyChangeSchema, VmCommandSchema } from "../../vm/command.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
 import { MigrationBandwidthSchema } from "../../vm/migration.ts";
 import { MovePurposeSchema } from "../../vm/balancing.ts";
@@ -45,6 +45,7 @@ export const VM_COMMANDS = {
       updated: z.array(z.enum(["groups", "rules"])),
       /** For a restart, the placement of the instance that ends. */
       restarted: PlacementNameSchema.optional(),
+      policy: PolicyChangeSchema.optional(),
     }),
   })),
   /** Makes a VM managed on this node, or changes its definition. */

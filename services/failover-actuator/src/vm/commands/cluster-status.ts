@@ -36,6 +36,8 @@ export function clusterStatus(known: VmKnowledge): ClusterStatus {
       hasTroubles: line.troubles.length > 0,
       isOnOlderHost: isOnOlderHost(known, line),
       diskConflict: conflicts.get(vm),
+      diskHosts:
+        line.replication?.copies.map((copy) => copy.node) ?? (line.storage === "local" ? [line.keeper] : []),
       after: rules?.after ?? [],
       afterTimeout: durationText(rules?.afterTimeoutMs ?? VM_RULE_DEFAULTS.afterTimeoutMs),
       shutdownLimitNotes: shutdownLimitNotes(known, line),

@@ -1,18 +1,24 @@
-/** Reads and changes what the configuration says about a VM that is forgotten or renamed. */
-import { type Issuer, issuedBy, QuorateError, type Reason, type VmId } from "@quorate/contracts";
-import { poll } from "@quorate/contracts/jobs";
+/** Reads and changes what the configuration says about a VM. */
+import { type ClusterConfig, type Issuer, issuedBy, type Reason, type VmId } from "@quorate/contracts";
 import type { ConfiguredVm } from "@quorate/core-vm";
-import { type ConfDocument, printDocument, setConfigVersion, vmsWithSection } from "@quorate/corosync-conf";
-import { ASK_LIMIT_MS, editRules, groupLines, parseConfiguration } from "@quorate/queries";
-import type { Bus } from "@quorate/runtime";
+import { printDocument, setConfigVersion, vmsWithSection } from "@quorate/corosync-conf";
+import {
+  ASK_LIMIT_MS,
+  committedRevision,
+  editRules,
+  groupLines,
+  parseConfiguration,
+  type RulesEdit,
+} from "@quorate/queries";
+import { type Bus, retryTransient } from "@quorate/runtime";
 
 const SERVICE = "config-distributor";
+/** A commit takes a few round trips. It takes longer only during an election. */
 const PROPOSE_LIMIT_MS = 10_000;
-/** A new master first commits the configuration again, and accepts no change until then. */
-const NEW_MASTER_WAIT = { everyMs: 250, limitMs: 10_000 };
 
 export interface Configuration {
   readonly text: string;
+  readonly config: ClusterConfig;
   about(vm: VmId): ConfiguredVm;
 }
 
@@ -26,39 +32,24 @@ export async function readConfiguration(bus: Bus): Promise<Configuration> {
       rules.after?.includes(vm) ? rules.vm : [],
     ),
   });
-  return { text, about };
+  return { text, config, about };
 }
 
-/** Commits an edit. After a concurrent change it is applied again, so that neither is lost. Throws QuorateError. */
-export async function commitRules(
+/**
+ * Commits an edit. After a concurrent change it is applied and validated again, so that neither is lost. Throws
+ * QuorateError.
+ */
+export function commitRules(
   bus: Bus,
   reason: Reason,
   by: Issuer | null,
-  edit: (document: ConfDocument) => ConfDocument,
-): Promise<void> {
-  let failure = new QuorateError(
-    "NOT_MASTER",
-    "The configuration cannot be changed now: there is no master, or it has just been elected.",
-    "See: quorate status",
-  );
-  const attempt = async () => {
-    const {
-      committed: base,
-      stored,
-      text,
-    } = await bus.request(SERVICE, "status", bus.nodeId, {}, ASK_LIMIT_MS);
-    if (base?.digest !== stored.digest) return false;
-    const next = printDocument(setConfigVersion(editRules(text, edit).document, base.version + 1));
-    const proposal = { base, text: next, reason: by === null ? reason : issuedBy(reason, by) };
-    try {
-      await bus.request(SERVICE, "propose", bus.nodeId, proposal, PROPOSE_LIMIT_MS);
-      return true;
-    } catch (error) {
-      if (!(error instanceof QuorateError) || !["NOT_MASTER", "CONFIG_STALE"].includes(error.code))
-        throw error;
-      failure = error;
-      return false;
-    }
-  };
-  if ((await poll(attempt, NEW_MASTER_WAIT)) === null) throw failure;
+  edit: RulesEdit,
+): Promise<{ isChanged: boolean; version: number }> {
+  return retryTransient(async () => {
+    const { base, running } = await committedRevision(bus, bus.nodeId);
+    const text = printDocument(setConfigVersion(editRules(running, edit).document, base.version + 1));
+    const proposal = { base, text, reason: by === null ? reason : issuedBy(reason, by) };
+    const { ref } = await bus.request(SERVICE, "propose", bus.nodeId, proposal, PROPOSE_LIMIT_MS);
+    return { isChanged: ref.digest !== base.digest, version: ref.version };
+  });
 }

@@ -1,4 +1,4 @@
-import type { Issuer, PlacementName, PlanSentences, VmId } from "@quorate/contracts";
+import type { Issuer, PlacementName, PlanSentences, PolicyChange, VmId } from "@quorate/contracts";
 import type { ClusterStatus } from "@quorate/core-vm";
 import type { Bus } from "@quorate/runtime";
 import type { RecordedVm } from "./commit-plan.ts";
@@ -9,7 +9,7 @@ export interface CommandContext {
   readonly bus: Bus;
   readonly by: Issuer | null;
   readonly isDryRun: boolean;
-  statusOf(vms: readonly VmId[]): Promise<ClusterStatus>;
+  statusOf(vms: readonly VmId[] | "all"): Promise<ClusterStatus>;
   /** Null if the caller changes the configuration itself. */
   configuration(): Promise<Configuration | null>;
 }
@@ -19,6 +19,7 @@ export interface CommandAnswer extends PlanSentences {
   machines: RecordedVm[];
   updated: ("groups" | "rules")[];
   restarted?: PlacementName;
+  policy?: PolicyChange;
 }
 
 export function answerOf({ effects, obstacles, outcome, notes }: PlanSentences): CommandAnswer {

@@ -1,14 +1,14 @@
 /** Serves the commands that the cores decide (ADR 112). Each is one request, which ends even if its sender does not wait. */
-import type { Issuer, VmCommand, VmCommandOf } from "@quorate/contracts";
-import { NO_STATUS, planPolicy } from "@quorate/core-vm";
+import type { Issuer, VmCommand } from "@quorate/contracts";
+import { NO_STATUS } from "@quorate/core-vm";
 import { fetchVmKnowledge } from "@quorate/queries";
 import type { Bus, BusSubscription, RequestBody } from "@quorate/runtime";
 import { clusterStatus } from "./cluster-status.ts";
-import { commitPlan, type PlanDeps, prepareView } from "./commit-plan.ts";
 import { readConfiguration } from "./configured-rules.ts";
-import { answerOf, type CommandAnswer, type CommandContext } from "./context.ts";
+import { type CommandAnswer, type CommandContext } from "./context.ts";
 import { forget } from "./forget.ts";
 import { acceptMove, move, type MoveDeps } from "./move.ts";
+import { setPolicy } from "./policy.ts";
 import { rename, type RenameDeps } from "./rename.ts";
 import { restart, type RestartDeps, restartInstance, RestartOrders } from "./restart.ts";
 import { start, type StartDeps, stop } from "./start-stop.ts";
@@ -36,7 +36,7 @@ export function serveCommands(bus: Bus, deps: Deps): BusSubscription[] {
       case "rename":
         return rename(deps, context, command);
       case "policy":
-        return setPolicies(deps, context, command);
+        return setPolicy(deps, context, command);
       case "move":
         return move(deps, context, command);
     }
@@ -65,20 +65,13 @@ export function serveCommands(bus: Bus, deps: Deps): BusSubscription[] {
   ];
 }
 
-async function setPolicies(deps: PlanDeps, { by, isDryRun }: CommandContext, command: VmCommandOf<"policy">) {
-  const view = await prepareView(deps);
-  const planNow = () => planPolicy(view(), { ...command, by });
-  if (isDryRun) return answerOf(planNow());
-  const { plan, machines } = await commitPlan(deps, planNow);
-  return { ...answerOf(plan), machines };
-}
-
 function contextOf(bus: Bus, by: Issuer | undefined, isDryRun: boolean): CommandContext {
   return {
     bus,
     by: by ?? null,
     isDryRun,
-    statusOf: async (vms) => clusterStatus(await fetchVmKnowledge(bus, bus.nodeId, { vms: [...vms] })),
+    statusOf: async (vms) =>
+      clusterStatus(await fetchVmKnowledge(bus, bus.nodeId, vms === "all" ? undefined : { vms: [...vms] })),
     configuration: () => readConfiguration(bus),
   };
 }

@@ -1,50 +1,63 @@
 /** Commits a VM's rules to the configuration and its policies to its record: both, or neither (ADR 74). */
-import { isOutcomeUnknown, QuorateError, quotedForShell } from "@quorate/contracts";
+import { isOutcomeUnknown, type Issuer, QuorateError, quotedForShell } from "@quorate/contracts";
 import { type ConfDocument, setVmRules, vmRuleTexts } from "@quorate/corosync-conf";
-import { type NodeDirs, type RulesEdit } from "@quorate/queries";
-import { repeatIfUnanswered, retryTransient } from "../../retry.ts";
-import type { Recorded } from "../vm/pending.ts";
-import { type ChangedRules, changeRules } from "./change-rules.ts";
+import type { RulesEdit } from "@quorate/queries";
+import { type Bus, repeatIfUnanswered, retryTransient } from "@quorate/runtime";
+import { commitRules } from "./configured-rules.ts";
 
 const POLICIES = "--prio, --move and --relocate-after";
 
+interface Sender {
+  readonly bus: Bus;
+  readonly by: Issuer | null;
+}
+
 interface CommittedRules {
-  readonly rules: ChangedRules;
-  /** The edit that takes the change back. Null if the VM had these rules already. */
+  /** The version that has the change, and the edit that takes it back. Both are null if the VM had these rules already. */
+  readonly version: number | null;
   readonly undo: RulesEdit | null;
 }
 
 /**
  * The configuration goes first. It is validated as a whole and so refuses more, and it can be taken back without
  * overwriting somebody else's change. Throws QuorateError. PARTLY_DONE and REQUEST_TIMEOUT say what is known; after any
- * other, nothing has changed.
+ * other, nothing has changed. Returns the version of the configuration, or null if its rules have stayed as they were.
  */
 export async function commitPolicy(
-  paths: NodeDirs,
+  sender: Sender,
   vm: string,
   edit: RulesEdit | null,
-  commitRecord: (() => Promise<Recorded>) | null,
-): Promise<{ rules: ChangedRules | null; recorded: Recorded }> {
-  if (edit === null) return { rules: null, recorded: await commitRecord?.() };
-  const { rules, undo } = await commitRules(paths, vm, edit).catch((error: unknown) => {
-    if (commitRecord === null || !isOutcomeUnknown(error)) throw error;
-    const known = `It is not known whether the rules of ${vm} were changed. ${POLICIES} were not.`;
-    throw unfinished("REQUEST_TIMEOUT", vm, `${known} ${error.message}`);
-  });
-  if (commitRecord === null || undo === null) return { rules, recorded: await commitRecord?.() };
+  commitRecord: (() => Promise<unknown>) | null,
+): Promise<number | null> {
+  const unchanged: CommittedRules = { version: null, undo: null };
+  const { version, undo } =
+    edit === null
+      ? unchanged
+      : await commitEdit(sender, vm, edit).catch((error: unknown) => {
+          if (commitRecord === null || !isOutcomeUnknown(error)) throw error;
+          const known = `It is not known whether the rules of ${vm} were changed. ${POLICIES} were not.`;
+          throw unfinished("REQUEST_TIMEOUT", vm, `${known} ${error.message}`);
+        });
+  if (commitRecord === null) return version;
+  const commit = () => repeatIfUnanswered(commitRecord);
+  if (undo === null) {
+    await commit();
+    return version;
+  }
   try {
     // Waiting for an election is better than taking the rules back, which would have to wait for it too.
-    return { rules, recorded: await retryTransient(commitRecord) };
+    await retryTransient(commit);
+    return version;
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    if (!isOutcomeUnknown(error)) throw await takeBack(paths, vm, undo, error);
+    if (!isOutcomeUnknown(error)) throw await takeBack(sender, vm, undo, error);
     // The record may have the policies, and then taking the rules back would itself leave half of the command.
     const known = `The rules of ${vm} were changed. It is not known whether ${POLICIES} were.`;
     throw unfinished("REQUEST_TIMEOUT", vm, `${known} ${error.message}`);
   }
 }
 
-async function commitRules(paths: NodeDirs, vm: string, edit: RulesEdit): Promise<CommittedRules> {
+async function commitEdit({ bus, by }: Sender, vm: string, edit: RulesEdit): Promise<CommittedRules> {
   const reason = { code: "operator_rules", message: `The operator changed the rules of ${vm}.` } as const;
   let undo: RulesEdit | null = null;
   const editAndRemember: RulesEdit = (document, config) => {
@@ -53,10 +66,9 @@ async function commitRules(paths: NodeDirs, vm: string, edit: RulesEdit): Promis
     return edited;
   };
   return repeatIfUnanswered(async (isRepeated) => {
-    const rules = await changeRules(paths, reason, editAndRemember);
+    const { isChanged, version } = await commitRules(bus, reason, by, editAndRemember);
     // A repeated request finds nothing to change if the first one was committed.
-    const changed = rules.changed || (isRepeated && undo !== null);
-    return { rules: { ...rules, changed }, undo: changed ? undo : null };
+    return isChanged || (isRepeated && undo !== null) ? { version, undo } : { version: null, undo: null };
   });
 }
 
@@ -74,7 +86,7 @@ function undoOf(vm: string, before: ConfDocument, after: ConfDocument): RulesEdi
 
 /** Takes the rules back after the record has refused the policies. Returns the error with which the command ends. */
 async function takeBack(
-  paths: NodeDirs,
+  { bus, by }: Sender,
   vm: string,
   undo: RulesEdit,
   refusal: QuorateError,
@@ -82,7 +94,7 @@ async function takeBack(
   const message = `The operator's change of the rules of ${vm} was taken back, because the rest of the command was refused.`;
   const reason = { code: "operator_rules", message } as const;
   try {
-    await repeatIfUnanswered(() => changeRules(paths, reason, undo, { keepsRules: true }));
+    await repeatIfUnanswered(() => commitRules(bus, reason, by, undo));
     const text = `${refusal.message} The change of the rules was taken back.`;
     return new QuorateError(refusal.code, text, refusal.hint, { cause: refusal });
   } catch (error) {

@@ -3,7 +3,7 @@ import { setVmRules } from "@quorate/corosync-conf";
 import { parseConfiguration, editRules } from "@quorate/queries";
 import { CLUSTER_CONF } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { keyChangesOf, type TypedRules } from "../../src/commands/rules/rule-flags.ts";
+import { keyChangesOf, type TypedRules } from "../../src/vm/commands/rule-flags.ts";
 
 const TEXT = `${CLUSTER_CONF.replaceAll(/nodeid: (\d+)/g, "$&\nname: h$1")}machines {\nvm {\nname: web\nafter: gone\n}\n}\n`;
 const { config } = parseConfiguration(TEXT, "f");

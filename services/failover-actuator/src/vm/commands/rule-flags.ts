@@ -10,8 +10,7 @@ import {
   type VmRule,
 } from "@quorate/contracts";
 import { type KeyChanges, valueForFile } from "@quorate/corosync-conf";
-import { findNode, matchName } from "@quorate/queries";
-import { vmNamed } from "../vm/vms.ts";
+import { findNode, matchName, vmNamed } from "@quorate/queries";
 
 /** The text of each flag that was given, by its key. */
 export type TypedRules = Readonly<Partial<Record<string, string>>>;

@@ -1,14 +1,10 @@
 /** `vm policy` writes to two stores. It changes both or neither, or says what it knows. */
-import { EXIT_CODES, QuorateError } from "@quorate/contracts";
-import { revisionDigest } from "@quorate/corosync-conf";
-import { known, record, report } from "@quorate/queries/test/vm-fixture";
+import { QuorateError } from "@quorate/contracts";
+import { revisionDigest, setVmRules } from "@quorate/corosync-conf";
 import type { Bus } from "@quorate/runtime";
 import { CLUSTER_CONF, mentioning } from "@quorate/testing";
-import { beforeAll, beforeEach, expect, it } from "vitest";
-import { runProgram } from "../run-program.ts";
-import { quorum } from "../status-fixture.ts";
-import { LocalBus } from "./local-bus.ts";
-import { serveCommands } from "./serve-commands.ts";
+import { beforeEach, expect, it } from "vitest";
+import { commitPolicy } from "../../src/vm/commands/policy-commit.ts";
 
 const withoutVersion = (text: string) => text.replace(/^\s*config_version.*\n/m, "");
 const START = `${withoutVersion(CLUSTER_CONF)}machines {\nvm {\nname: web\n# Ask Anna first.\nmax_restarts: 5\n}\n}\n`;
@@ -16,8 +12,6 @@ const START = `${withoutVersion(CLUSTER_CONF)}machines {\nvm {\nname: web\n# Ask
 /** What a store does with a request. `lost` is carried out, and `silent` is not; neither is confirmed. */
 type Behaviour = "commits" | "refuses" | "lost" | "silent" | "electing";
 
-const node = new LocalBus();
-let bus: Bus;
 let configuration: string;
 let version: number;
 let prio: number | null;
@@ -34,47 +28,35 @@ function behave(store: keyof typeof behaviours, commit: () => void): void {
     throw new QuorateError("REQUEST_TIMEOUT", "No quorum confirmed it in time.", "");
 }
 
-beforeAll(async () => {
-  await node.start();
-  bus = await node.connect(4);
+/** Plays the config-distributor. */
+async function request(_service: string, verb: string, _node: number, { text = "" }: { text?: string }) {
   const ref = () => ({ term: 1, version, digest: revisionDigest(configuration) });
-  bus.serve("failover-actuator", "machines", () => {
-    const reports = [report(2, [], []), report(4, [record("web")], ["web"]), report(8, [], [])];
-    const withRules = reports.map((each) => ({ ...each, features: ["vm-rules"] }));
-    return known({ reports: withRules, table: [], blocked: [], recorded: [] });
+  if (verb === "status") return { stored: ref(), committed: ref(), text: configuration };
+  behave("config", () => {
+    if (withoutVersion(text) !== configuration)
+      [configuration, version] = [withoutVersion(text), version + 1];
   });
-  bus.serve("quorum-evaluator", "status", () => ({ quorum: { ...quorum, leader: 4 } }));
-  bus.serve("config-distributor", "status", () => ({
-    stored: ref(),
-    committed: ref(),
-    fileNote: null,
-    text: configuration,
-    problems: [],
-  }));
-  bus.serve("config-distributor", "propose", ({ text }) => {
-    behave("config", () => {
-      if (withoutVersion(text) !== configuration)
-        [configuration, version] = [withoutVersion(text), version + 1];
-    });
-    return { ref: ref() };
-  });
-  serveCommands(bus, (command) => {
-    beforeRecord();
-    behave("record", () => (prio = command.kind === "policy" ? (command.prio ?? null) : null));
-  });
-  await bus.barrier();
-  return () => node.remove();
-});
+  return { ref: ref() };
+}
+
+async function commitRecord(): Promise<void> {
+  beforeRecord();
+  behave("record", () => (prio = 7));
+}
 
 beforeEach(() => {
   [configuration, version, prio, beforeRecord] = [START, 1, null, () => {}];
 });
 
-async function policy(config: Behaviour[], record: Behaviour[], flags = "--prio 7") {
+/** Returns the committed version of the configuration, or null if it has stayed, or the error. */
+function policy(config: Behaviour[], record: Behaviour[], setsPrio = true): Promise<unknown> {
   behaviours = { config, record };
-  const line = `vm policy web --max-restarts 9 --on-shutdown stay-off ${flags}`.trim();
-  const { code, out } = await runProgram(...line.split(" "), ...node.where, "--json");
-  return { code, json: JSON.parse(out) };
+  return commitPolicy(
+    { bus: { nodeId: 4, request } as unknown as Bus, by: null },
+    "web",
+    (document) => setVmRules(document, "web", { max_restarts: "9", on_shutdown: "stay-off" }),
+    setsPrio ? commitRecord : null,
+  ).catch((error: unknown) => error);
 }
 
 const hasNewRules = () => /max_restarts: 9\s+on_shutdown: stay-off/.test(configuration);
@@ -84,13 +66,13 @@ it.each<[string, Behaviour[], Behaviour[]]>([
   ["an answer of each is lost", ["lost"], ["lost"]],
   ["a master is elected in between", [], ["electing"]],
 ])("changes both if %s", async (_, config, record) => {
-  expect(await policy(config, record)).toMatchObject({ code: 0, json: { changed: true, prio: 7 } });
+  expect(await policy(config, record)).toBe(2);
   expect([hasNewRules(), prio, version]).toEqual([true, 7, 2]);
 });
 
 it("calls it a change if only the answer to the first request was lost", async () => {
-  expect((await policy(["lost"], [], "")).json).toMatchObject({ changed: true });
-  expect((await policy([], [], "")).json).toMatchObject({ changed: false });
+  expect(await policy(["lost"], [], false)).toBe(2);
+  expect(await policy([], [], false)).toBeNull();
 });
 
 it.each<[string, Behaviour[], Behaviour[]]>([
@@ -98,7 +80,7 @@ it.each<[string, Behaviour[], Behaviour[]]>([
   ["the record refuses", [], ["refuses"]],
   ["the record refuses, and the configuration's answers are lost", ["lost", "commits", "lost"], ["refuses"]],
 ])("changes neither if %s", async (_, config, record) => {
-  expect((await policy(config, record)).code).toBe(EXIT_CODES.unsafeWithoutForce);
+  expect(await policy(config, record)).toMatchObject({ code: "UNSAFE" });
   expect([configuration, prio]).toEqual([START, null]);
 });
 
@@ -122,10 +104,10 @@ it.each<[string, Behaviour[], Behaviour[], string, boolean]>([
   ],
   ["could not be taken back", ["commits", "refuses"], ["refuses"], "PARTLY_DONE", true],
 ])("says: %s, and finishes when it is repeated", async (words, config, record, code, areRulesChanged) => {
-  const { error } = (await policy(config, record)).json;
+  const error = await policy(config, record);
   expect(error).toMatchObject({ code, message: mentioning(words) });
-  expect(error.message).not.toContain("Nothing was changed");
+  expect(String(error)).not.toContain("Nothing was changed");
   expect([hasNewRules(), prio]).toEqual([areRulesChanged, null]);
-  expect((await policy([], [])).code).toBe(0);
+  expect(await policy([], [])).not.toBeInstanceOf(Error);
   expect([hasNewRules(), prio]).toEqual([true, 7]);
 });

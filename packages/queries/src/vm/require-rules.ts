@@ -1,6 +1,7 @@
 import { type ClusterConfig, hasSafeDefaults, type NodeId, QuorateError } from "@quorate/contracts";
-import { fetchVmKnowledge, hostVersions, NO_VMS } from "@quorate/queries";
 import { type Bus, QUORATE_VERSION } from "@quorate/runtime";
+import { hostVersions } from "../host-versions.ts";
+import { fetchVmKnowledge, NO_VMS } from "./requests.ts";
 
 interface Change {
   readonly before: ClusterConfig;
