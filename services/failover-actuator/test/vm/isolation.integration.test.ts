@@ -1,4 +1,4 @@
-import { readdirSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { createFakeHypervisor } from "@quorate/host/fakes";
@@ -83,7 +83,6 @@ describe("a refused definition", () => {
   });
 
   it("leaves nothing on the host that lost against a simultaneous definition", async () => {
-    // Each host waits half a token for the other's report.
     const config = configFor([2, 4], { tokenMs: 3000 });
     const hosts = [await site.host(2, config), await site.host(4, config)];
     await until("both have reported", () =>
@@ -94,7 +93,10 @@ describe("a refused definition", () => {
       libvirt.persistentDomains.set("vm1", { xml: xmlOf(id), autostart: true });
     const ends = await Promise.allSettled(hosts.map((host) => host.define("vm1", host.id, xmlOf(host.id))));
     const left = hosts.map((host) => ({
-      files: readdirSync(definitionsDirectory(host)).length,
+      // The loser has fetched the winner's definition, to compare the two.
+      files: readdirSync(definitionsDirectory(host)).filter((name) =>
+        readFileSync(join(definitionsDirectory(host), name), "utf8").includes(uuidOf(host.id)),
+      ).length,
       isHeld: host.kernel.storage?.includes(`10.99.1.${host.id} . 10809`),
       autostart: host.libvirt.persistentDomains.get("vm1")?.autostart,
     }));

@@ -28,6 +28,8 @@ import {
 
 /** How long a definition waits for this host to finish with an unmanaged domain that has just ended. */
 const ENDED_WAIT = { everyMs: 20, limitMs: 3000 };
+/** How long an adoption waits for its record to reach this host's disk, because only a saved record is committed. */
+const SAVED_WAIT = { everyMs: 20, limitMs: 3000 };
 /** How long a batch waits for the definitions that have arrived and are still being completed. */
 const GATHER_WAIT = { everyMs: 20, limitMs: 1000 };
 
@@ -123,6 +125,7 @@ export class Definer {
       all.pop()?.settle(true);
       await gateAcceptedVms(deps, [known.parsed]);
       // A running VM gets its host's record before the cluster's, or the master would take it for a stray instance.
+      await poll(() => deps.vmLoop.host.vms[vm]?.saved != null, SAVED_WAIT);
       await recordAdopted(deps, vm);
       return { ...answerFor(known, doubts), changes };
     } finally {
