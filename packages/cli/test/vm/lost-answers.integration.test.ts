@@ -33,7 +33,7 @@ beforeEach(async () => {
   await node.start();
   bus = await node.connect(4);
   [vms, configuration, hasQuorum] = [["a", "b", "c"], WITH_VMS, "yes"];
-  [features, silent] = [["vm-rules"], []];
+  [features, silent] = [["safe-defaults"], []];
   bus.serve("failover-actuator", "machines", () => {
     const records = vms.map((vm) => record(vm));
     const reports = [report(2, [], []), report(4, records, vms), report(8, [], [])].map((each) => ({
@@ -127,7 +127,7 @@ it("vm stop of several VMs is one request, whose outcome stays unknown if only i
 
 describe("restore", () => {
   const rulesOf = (vm: string) =>
-    vm === "plain" ? "" : `\tvm {\n\t\tname: ${vm}\n\t\tready_after: 5000\n\t}\n`;
+    vm === "plain" ? "" : `\tvm {\n\t\tname: ${vm}\n\t\tshutdown_grace: 5000\n\t}\n`;
 
   function serveProposals(afterwards = () => {}): void {
     bus.serve("config-distributor", "propose", ({ text }) => {

@@ -89,5 +89,9 @@ async function editOfRules(
   await requireVmRules(context.bus, context.bus.nodeId, { before: config, after: edited.config });
   const [before, after] = [config, edited.config].map(({ machines }) => rulesOf(machines?.rules, vm));
   const { hasSection } = configuration.about(vm);
-  return { facts: { hasSection, changes, before, after, warnings: warningLines(edited) }, edit, latest: () => latest };
+  return {
+    facts: { hasSection, changes, before, after, warnings: warningLines(edited) },
+    edit,
+    latest: () => latest,
+  };
 }
