@@ -149,14 +149,6 @@ describe("VMs in the status", () => {
     expect(vmsStatus(reply(known({ reports })))).toMatchObject({ stopped: 0, stopping: [{ vm: "old" }] });
   });
 
-  it("are named while an older host does not confine them", () => {
-    const note = { vm: "web", message: "Two writers.", remedy: "Upgrade." };
-    const rows = (isUnconfined: boolean) =>
-      vmStatusRows(vmsStatus(reply(known({ fencingNotes: [{ ...note, isUnconfined }] }))));
-    expect(rows(true)).toContain("web: Two writers. Upgrade.");
-    expect(rows(false)).not.toContain("web: Two writers. Upgrade.");
-  });
-
   it("show which hosts have a power device, and the results of power-offs", () => {
     const own = known({
       powerDevices: [2, 4],

@@ -58,11 +58,3 @@ it("a problem that an older version did not detect is a warning while any live h
   expect(sorted(known({}))).toEqual({ degraded: found });
   expect(sorted({ ...known({}, [8]), silent: [8] })).toEqual({ degraded: found });
 });
-
-it("RELOCATABLE is not yes for a VM that its host does not confine", () => {
-  const expected = (isUnconfined: boolean) => {
-    const fencingNotes = [{ vm: "web", message: "", remedy: "", isUnconfined }];
-    return vmLines({ ...known({}), fencingNotes }, known({})).map(relocatable);
-  };
-  expect([expected(true), expected(false)]).toEqual([["not confined"], ["yes"]]);
-});

@@ -337,9 +337,6 @@ export function vmStatusRows(machines: VmsStatus | null, degraded: readonly Rece
     `${running} ${verb}, ${waiting.length} ${waits}, ${stopped} stopped${unknown}`,
     ...waiting.map(({ vm, why }) => aboutVm(vm, why)),
     ...(machines.stopping ?? []).map(({ why }) => why),
-    ...(machines.fencingNotes ?? []).flatMap(({ vm, message, remedy, isUnconfined }) =>
-      isUnconfined === true ? `${vm}: ${message} ${remedy}` : [],
-    ),
     ...notListedAsDegraded(notRelocatable, degraded).map(({ vm, why }) => `${vm}: if its host fails, ${why}`),
     ...(powerDevices.length === 0 ? [] : [`power devices: node ${powerDevices.join(", node ")}`]),
     ...power.map(({ text }) => text),

@@ -138,7 +138,6 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         ...(record.move === undefined ? {} : { move: record.move }),
         ...(typeof record.relocateAfterMs === "number" ? { relocateAfterMs: record.relocateAfterMs } : {}),
         ...(recorded.get(vm)?.isDone === false ? { pending: true } : {}),
-        ...(fencingNotes.get(vm)?.some((note) => note.isUnconfined) === true ? { unconfined: true } : {}),
         ...(rules.has(vm) ? { rules: rules.get(vm) } : {}),
         ...health,
         ...(stopping === undefined ? {} : { stopping }),
@@ -373,7 +372,6 @@ export function relocatable(line: VmLine) {
   const [lack] = lackedEverywhere(line);
   if (lack !== undefined) return `no: ${lack.kind} missing` as const;
   if (typeof line.noOtherHost === "string") return "no: no other host";
-  if (obstacles.length === 0 && line.unconfined === true) return "not confined";
   if (obstacles.length === 0)
     return isUnconfirmed(line) || line.noOtherHost === undefined ? "unknown" : "yes";
   if (hasDevice) return "by power device";

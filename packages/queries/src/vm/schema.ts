@@ -105,7 +105,7 @@ const VmLineSchema = z
       .boolean()
       .optional()
       .describe(
-        "True while its host runs an older version, which does not cut it off from a portal that nothing names.",
+        "Never set. It marked the VMs on hosts with a version before 1.1.0.",
       ),
     pending: z
       .boolean()

@@ -232,18 +232,13 @@ function vmsText({ machines }: Status): string | null {
     stopped,
     stopping = [],
     notRelocatable,
-    fencingNotes = [],
     masterKnown,
   } = machines;
   if (!masterKnown && running + waiting.length + stopped + stopping.length === 0)
     return "unknown without a master";
-  const unconfined = new Set(
-    fencingNotes.flatMap(({ vm, isUnconfined }) => (isUnconfined === true ? vm : [])),
-  );
   const counts: [number, string][] = [
     [stopping.length, `not stopped yet (${someNames(stopping.map(({ vm }) => vm))})`],
     [notRelocatable.length, "would not fail over at once"],
-    [unconfined.size, "not confined"],
   ];
   const notes = counts.flatMap(([count, what]) => (count === 0 ? [] : `${count} ${what}`));
   return [
