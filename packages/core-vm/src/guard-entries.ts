@@ -7,6 +7,7 @@ import {
   quotedForShell,
   type Replication,
   replicatedStorage,
+  runningDefinition,
 } from "@quorate/contracts";
 import type { ClusterVms, StoredRecord } from "./cluster/cluster-vms.ts";
 import { isGivenUp, runsHandedBack } from "./placement.ts";
@@ -56,7 +57,7 @@ export function hasAllReports({ members, reports }: Hosts): boolean {
 }
 
 export function digestsOf({ record }: StoredRecord): string[] {
-  return [...new Set([record.definition, record.started?.definition ?? record.definition])];
+  return [...new Set([record.definition, runningDefinition(record)])];
 }
 
 /** The list, sorted by name. */

@@ -227,6 +227,11 @@ export const VmRecordSchema = z.object({
 });
 export type VmRecord = z.infer<typeof VmRecordSchema>;
 
+/** The digest of the definition from which the record's instance was started, or else of the one for the next start. */
+export function runningDefinition({ started, definition }: Pick<VmRecord, "started" | "definition">): string {
+  return started?.definition ?? definition;
+}
+
 /**
  * Every host stores this mark. It means that `vm` may run on `node` without a lease, until a newer record revokes that.
  */

@@ -2,6 +2,7 @@ import {
   compareViews,
   type InstanceReport,
   isSameJson,
+  runningDefinition,
   VM_FEATURES,
   type VmReport,
 } from "@quorate/contracts";
@@ -156,7 +157,7 @@ function isHypervisorSilent(context: VmContext): boolean {
 function isUnserved({ storageGone, unserved }: VmHostState, { vm, record }: VmFacts): boolean {
   if (record === null || unserved[vm] === undefined) return false;
   if (!isGated(record) || record.unprotected !== undefined) return false;
-  if ((record.started?.definition ?? record.definition) !== record.definition) return false;
+  if (runningDefinition(record) !== record.definition) return false;
   return record.storages.some((storage) => storageGone.includes(storage));
 }
 

@@ -1,5 +1,5 @@
 /** Removes an instance and its storage connections, and then releases its placement. */
-import type { Reason, VmRecord } from "@quorate/contracts";
+import { type Reason, runningDefinition, type VmRecord } from "@quorate/contracts";
 import { clearFailure, hasFailed, orderStep, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
 import { hasStep, killIfBlocked, killKey } from "./blocked.ts";
@@ -122,7 +122,7 @@ export function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
   const hasMoved = facts.movedTo !== null && isGateClosed(facts, context.nowUs);
   if (!hasMoved && !isNothingLeft(context, facts, record)) return;
   // The instance takes the disks that were attached to it along.
-  const ranWith = record.started?.arrivedWith ?? record.started?.definition ?? record.definition;
+  const ranWith = record.started?.arrivedWith ?? runningDefinition(record);
   const removed = record.started?.removed;
   const isChanged = facts.movedTo !== null && ranWith !== record.definition;
   const released = {

@@ -1,5 +1,12 @@
 /** The domains that have no placement here, and the only two ways by which one becomes a VM's instance (ADR 89). */
-import type { InstanceReport, InstanceState, PlacementName, VmId, VmRecord } from "@quorate/contracts";
+import {
+  type InstanceReport,
+  type InstanceState,
+  type PlacementName,
+  runningDefinition,
+  type VmId,
+  type VmRecord,
+} from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
 import { isGivenUp, runsHandedBack } from "../placement.ts";
 import { instanceKey, type SeenInstance } from "./operations.ts";
@@ -38,9 +45,8 @@ export function identityOf(state: Readonly<VmHostState>, name: VmId, newest: VmR
     return runsHandedBack(record) ? { isPlaced, definitions: [], isComplete: true } : null;
   if (record === null || isGivenUp(record))
     return isPlaced || isOrderedAway(state, name) ? { isPlaced, definitions: [], isComplete: false } : null;
-  const { definition, started } = record;
-  const definitions = [...new Set([started?.definition ?? definition, definition])];
-  return { isPlaced, definitions, isComplete: !isPlaced || started != null };
+  const definitions = [...new Set([runningDefinition(record), record.definition])];
+  return { isPlaced, definitions, isComplete: !isPlaced || record.started != null };
 }
 
 /** Whether the master wants no instance of the VM here, or one of a placement. */

@@ -2,7 +2,13 @@
  * The master's part for VMs that are fenced by their storage (ADR 56): which hosts the storage must refuse before a start,
  * and when they may be refused. That cuts a host off for all of its VMs on that storage.
  */
-import type { NodeId, StorageFence, VmId, VmRecord } from "@quorate/contracts";
+import {
+  type NodeId,
+  runningDefinition,
+  type StorageFence,
+  type VmId,
+  type VmRecord,
+} from "@quorate/contracts";
 import { runsHandedBack, samePlacement, usesFencingStorage } from "../placement.ts";
 import { holdsNone, isFenced, isRemoved, newestRecord, recordAt } from "./queries.ts";
 import { isHostAwaited } from "./relocate-after.ts";
@@ -92,7 +98,7 @@ function mayRunOutdated(context: RelocatorContext, node: NodeId): boolean {
     if (own.released !== null || !(usesFencingStorage(own) || usesFencingStorage(newest))) continue;
     // Its mark keeps other VMs off its disks.
     if (runsHandedBack(newest) && context.known.marks.has(own.vm)) continue;
-    const running = own.started?.definition ?? own.definition;
+    const running = runningDefinition(own);
     if (newest.wanted === "undefined" || running !== newest.definition) return true;
   }
   // Nobody knows the definition of an instance that was ordered, but never reported.

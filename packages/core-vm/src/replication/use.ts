@@ -1,5 +1,11 @@
 /** Decides what this host's instances do with a copy. */
-import { type NodeId, type Replication, replicationOfStorage, type VmId } from "@quorate/contracts";
+import {
+  type NodeId,
+  type Replication,
+  replicationOfStorage,
+  runningDefinition,
+  type VmId,
+} from "@quorate/contracts";
 import { diskUseOf } from "../agent/disk-use.ts";
 import type { VmFacts } from "../agent/facts.ts";
 import type { VmHostState } from "../agent/state.ts";
@@ -74,7 +80,7 @@ export function useOfCopy(
   const order = host.orders[facts.vm]?.order;
   const record = order?.kind === "incoming" ? order.record : facts.record;
   if (record === null) return use;
-  const storages = sources.storagesOf(record.started?.definition ?? record.definition);
+  const storages = sources.storagesOf(runningDefinition(record));
   if (storages === undefined) return use === "none" ? use : null;
   return useByInstance(copies, id, {
     use,

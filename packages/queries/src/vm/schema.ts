@@ -104,9 +104,7 @@ const VmLineSchema = z
     unconfined: z
       .boolean()
       .optional()
-      .describe(
-        "Never set. It marked the VMs on hosts with a version before 1.1.0.",
-      ),
+      .describe("Never set. It marked the VMs on hosts with a version before 1.1.0."),
     pending: z
       .boolean()
       .optional()

@@ -3,6 +3,7 @@ import {
   type ErrorCode,
   type NodeId,
   QuorateError,
+  runningDefinition,
   VmIdSchema,
   type VmRecord,
 } from "@quorate/contracts";
@@ -329,7 +330,7 @@ async function start(
   await deps.ruleset.load();
   const { resources } = deps.hypervisor;
   if (step.kind === "receive-instance") {
-    const runs = deps.definitions.peek(step.record.started?.definition ?? step.record.definition);
+    const runs = deps.definitions.peek(runningDefinition(step.record));
     if (runs !== undefined) deps.hypervisor.claim(runs.parsed);
     if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);
     if (runs !== undefined) await refuseBypassedPorts(runs.parsed, deps.hypervisor);

@@ -226,14 +226,7 @@ function fencingText({ fences, machines }: Status, hosts: HostNames): string | n
 
 function vmsText({ machines }: Status): string | null {
   if (machines === null) return null;
-  const {
-    running,
-    waiting,
-    stopped,
-    stopping = [],
-    notRelocatable,
-    masterKnown,
-  } = machines;
+  const { running, waiting, stopped, stopping = [], notRelocatable, masterKnown } = machines;
   if (!masterKnown && running + waiting.length + stopped + stopping.length === 0)
     return "unknown without a master";
   const counts: [number, string][] = [

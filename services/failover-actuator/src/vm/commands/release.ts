@@ -1,5 +1,12 @@
 /** Handles `vm release` on the VM's host (ADR 81). */
-import { type Issuer, QuorateError, quotedForShell, refuseInDoubt, type VmRecord } from "@quorate/contracts";
+import {
+  type Issuer,
+  QuorateError,
+  quotedForShell,
+  refuseInDoubt,
+  runningDefinition,
+  type VmRecord,
+} from "@quorate/contracts";
 import {
   afterCommand,
   dependenciesAfterRelease,
@@ -50,10 +57,7 @@ export async function answerRelease(deps: Deps, command: ReleaseCommand) {
   const { vm, action } = command;
   await deps.records.prepare();
   const record = ownRecord(deps, vm);
-  const { parsed } = await deps.definitions.get(
-    record.started?.definition ?? record.definition,
-    deps.otherNodes(),
-  );
+  const { parsed } = await deps.definitions.get(runningDefinition(record), deps.otherNodes());
   const isRunning = record.released === null;
   const answer = { isRunning, ...dependenciesAfterRelease(parsed.disks, isRunning) };
   if (action === "undo") await undo(deps, command);

@@ -1,4 +1,4 @@
-import { QuorateError, type ReceivedReason } from "@quorate/contracts";
+import { QuorateError, type ReceivedReason, runningDefinition } from "@quorate/contracts";
 import { poll, type SerialQueue, serialQueue } from "@quorate/contracts/jobs";
 import {
   type DomainOutcome,
@@ -163,7 +163,7 @@ export class Domains {
     const record = vmLoop.host.vms[vm]?.record ?? null;
     if (vmLoop.host.config.followsTools !== true || record === null) return;
     if ((await readDomainStamps()).ofCatalog(vm) === "") return;
-    const { parsed } = await definitions.get(record.started?.definition ?? record.definition, otherNodes());
+    const { parsed } = await definitions.get(runningDefinition(record), otherNodes());
     await this.#inTurn(parsed.uuid, () => snapshots.removeForMigration({ vm, uuid: parsed.uuid }));
   }
 

@@ -9,6 +9,7 @@ import {
   type PlacementName,
   QuorateError,
   type Reason,
+  runningDefinition,
   type VmReport,
 } from "@quorate/contracts";
 import { coalesced, poll } from "@quorate/contracts/jobs";
@@ -162,7 +163,7 @@ export class FirmwareSync {
 
   /** Returns false while a failover could lose the VM's current firmware state. */
   isSaved({ node, record }: StoredRecord): boolean {
-    const uuid = this.ofDigest(record.started?.definition ?? record.definition)?.uuid;
+    const uuid = this.ofDigest(runningDefinition(record))?.uuid;
     if (uuid === undefined) return true;
     if (this.#own?.revision !== (this.revision ?? "")) this.#own = knownIndex(this.index);
     const hosts = this.#hosts();
@@ -225,7 +226,7 @@ export class FirmwareSync {
   /** Saves the files of a VM that has ended, before its record allows it to start elsewhere or to be forgotten. */
   async captureLast(vm: string): Promise<void> {
     const record = this.#options.vmLoop.host.vms[vm]?.record ?? null;
-    const firmware = record === null ? null : this.ofDigest(record.started?.definition ?? record.definition);
+    const firmware = record === null ? null : this.ofDigest(runningDefinition(record));
     if (firmware === null) return;
     await this.#capture(firmware.uuid);
     // A stopping host waits for another host to fetch the state, because it cannot be asked once it is down.
@@ -291,7 +292,7 @@ export class FirmwareSync {
     const { vmLoop, unsavedUntil, definitions } = this.#options;
     if (vmLoop.host.instancesSeenAtUs === null || definitions().size === 0) return [];
     return Object.values(vmLoop.host.vms).flatMap(({ record, instance }) => {
-      const defined = record === null ? null : this.ofDigest(record.started?.definition ?? record.definition);
+      const defined = record === null ? null : this.ofDigest(runningDefinition(record));
       // A hold installs no files, so those of this host may be outdated.
       if (record === null || defined === null || record.started?.hold !== undefined) return [];
       if (vmLoop.host.unmanagedDomains[record.vm] !== undefined) return [];

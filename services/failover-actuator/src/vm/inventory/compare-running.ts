@@ -2,6 +2,7 @@ import {
   isSameJson,
   type NodeId,
   type QuorateError,
+  runningDefinition,
   UNGATED_PROCESS_NOTE,
   type VmRecord,
 } from "@quorate/contracts";
@@ -47,7 +48,7 @@ async function compare(
   { hasUnhookedPort, gatedTaps }: { hasUnhookedPort: boolean; gatedTaps: readonly string[] },
 ): Promise<QuorateError | null> {
   const { definitions, ruleset, storage, likelyHolders, found } = options;
-  const ran = await definitions.find(record.started?.definition ?? record.definition, likelyHolders());
+  const ran = await definitions.find(runningDefinition(record), likelyHolders());
   const next = await definitions.find(record.definition, likelyHolders());
   const { arrivedWith } = record.started ?? {};
   const arrived = arrivedWith === undefined ? null : await definitions.text(arrivedWith, likelyHolders());

@@ -7,6 +7,7 @@ import {
   type NodeId,
   QuorateError,
   type Reason,
+  runningDefinition,
   type VmId,
   type VmRecord,
   type VmReport,
@@ -16,7 +17,7 @@ import { type Hypervisor, namesProtocol } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
 import { MigrationNotes } from "./notes.ts";
-import { type Processors, runsWith } from "./processors.ts";
+import type { Processors } from "./processors.ts";
 import { newMigrationRelay, type RelayFailure } from "./relay.ts";
 import type { MigrationTunnels } from "./tunnel.ts";
 
@@ -88,7 +89,7 @@ export class Migrations {
 
   #definitionOf(vm: VmId): string | undefined {
     const record = this.#options.recordOf(vm);
-    return record === null ? undefined : this.#options.definitions.peek(runsWith(record))?.xml;
+    return record === null ? undefined : this.#options.definitions.peek(runningDefinition(record))?.xml;
   }
 
   /** Resolves once libvirt has removed the source of the VM's migration. */

@@ -5,8 +5,8 @@ import {
   processorDifference,
   QuorateError,
   quotedForShell,
+  runningDefinition,
   type VmId,
-  type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
 import { hostProcessor, type Hypervisor, needsSameProcessor, usesHostModel } from "@quorate/host";
@@ -53,7 +53,7 @@ export class Processors {
     const { definitions } = this.#options;
     const vmsWith = (mode: CpuMode) =>
       records.flatMap((record) => {
-        const definition = record.released === null ? definitions.peek(runsWith(record)) : undefined;
+        const definition = record.released === null ? definitions.peek(runningDefinition(record)) : undefined;
         return definition !== undefined && this.#modeOf(definition) === mode ? record.vm : [];
       });
     const running = new Set(copies.flatMap(({ vm, state }) => (HAS_CPU.includes(state) ? vm : [])));
@@ -99,10 +99,6 @@ export class Processors {
       "Try again in a few seconds.",
     );
   }
-}
-
-export function runsWith({ started, definition }: VmRecord): string {
-  return started?.definition ?? definition;
 }
 
 function refuseUnlike(vm: VmId, to: NodeId, source: Processor, target: Processor): void {

@@ -5,6 +5,7 @@ import {
   type OfferSummary,
   QuorateError,
   type ReceivedReason,
+  runningDefinition,
   type VmReport,
 } from "@quorate/contracts";
 import { BackgroundJob } from "@quorate/contracts/jobs";
@@ -269,8 +270,7 @@ export class OfferWatch {
   async #readDefinitions(managed: readonly StoredRecord[]): Promise<boolean> {
     const recordHolders = new Map<string, NodeId>();
     for (const { node, record } of managed)
-      for (const digest of [record.definition, record.started?.definition ?? record.definition])
-        recordHolders.set(digest, node);
+      for (const digest of [record.definition, runningDefinition(record)]) recordHolders.set(digest, node);
     let isChanged = false;
     for (const [digest, recordHolder] of recordHolders) {
       if (this.#timer === undefined) return false;
@@ -325,8 +325,8 @@ export class OfferWatch {
     );
     const needs: Record<"both" | "start" | "live", VmNeeds[]> = { both: [], start: [], live: [] };
     for (const stored of isLimited ? managed : []) {
-      const { definition, started } = stored.record;
-      const runningDigest = started?.definition ?? definition;
+      const { definition } = stored.record;
+      const runningDigest = runningDefinition(stored.record);
       // A VM that was redefined while running migrates with its old definition, and starts with the new one.
       needs[runningDigest === definition ? "both" : "start"].push(this.#needsOf(stored, definition));
       if (runningDigest !== definition) needs.live.push(this.#needsOf(stored, runningDigest));

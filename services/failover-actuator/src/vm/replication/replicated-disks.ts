@@ -9,6 +9,7 @@ import {
   type ReceivedReason,
   type Replication,
   REPLICATION_DEFAULTS,
+  runningDefinition,
   type VmReport,
 } from "@quorate/contracts";
 import {
@@ -267,10 +268,7 @@ export class ReplicatedDisks {
   #uuidOf({ id }: Replication): string {
     const { vmLoop, definitions } = this.#options;
     const record = vmLoop.host.vms[this.vmOf(id) ?? ""]?.record;
-    const uuid =
-      record == null
-        ? undefined
-        : definitions.peek(record.started?.definition ?? record.definition)?.parsed.uuid;
+    const uuid = record == null ? undefined : definitions.peek(runningDefinition(record))?.parsed.uuid;
     if (uuid !== undefined) return uuid;
     throw new QuorateError("MACHINE_UNKNOWN", "The VM is no longer managed.", "See: quorate vm list");
   }

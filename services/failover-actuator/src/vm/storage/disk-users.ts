@@ -1,4 +1,4 @@
-import { type NodeId, QuorateError } from "@quorate/contracts";
+import { type NodeId, QuorateError, runningDefinition } from "@quorate/contracts";
 import { type DiskUser, type Hypervisor, imagePathsOf } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
 import { domainStateOf, type Inventory, type VmsLoop } from "@quorate/core-vm";
@@ -20,8 +20,9 @@ export async function diskUsers(deps: DiskUsersDeps): Promise<DiskUser[]> {
   const users = domains.filter(({ name }) => !managed.some(({ vm }) => vm === name));
   const imagesOf = async (digest: string) =>
     (await definitions.find(digest, otherNodes())).parsed?.disks.flatMap(({ images }) => images) ?? [];
-  for (const { vm: name, definition, started } of managed) {
-    const [next, running] = [await imagesOf(definition), await imagesOf(started?.definition ?? definition)];
+  for (const record of managed) {
+    const { vm: name, definition } = record;
+    const [next, running] = [await imagesOf(definition), await imagesOf(runningDefinition(record))];
     const live = domains.find((domain) => domain.name === name && domain.isActive)?.paths ?? [];
     const isActive = domainStateOf(vmLoop.host, name) !== null;
     const paths = [...new Set([...[...next, ...running].map(({ source }) => source), ...live])];

@@ -1,6 +1,13 @@
 /** Derives from definitions which storages there are, and which VMs use each. */
 import { posix } from "node:path";
-import type { FullDisk, NodeId, StorageFencing, UsedStorage, VmRecord } from "@quorate/contracts";
+import {
+  type FullDisk,
+  type NodeId,
+  runningDefinition,
+  type StorageFencing,
+  type UsedStorage,
+  type VmRecord,
+} from "@quorate/contracts";
 import type { VmDefinition } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 
@@ -45,8 +52,7 @@ export function describeFullDisk(
   record: VmRecord | null,
   disk: string,
 ): FullDisk {
-  const known =
-    record === null ? undefined : definitions.peek(record.started?.definition ?? record.definition);
+  const known = record === null ? undefined : definitions.peek(runningDefinition(record));
   const found = known?.parsed.disks.find(({ target }) => target === disk);
   if (found === undefined) return { disk };
   return {

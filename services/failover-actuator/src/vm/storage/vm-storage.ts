@@ -3,6 +3,7 @@ import {
   type NodeId,
   QuorateError,
   type Reason,
+  runningDefinition,
   type VmId,
   type VmRecord,
   type VmReport,
@@ -122,8 +123,8 @@ export class VmStorage {
     const { loop, definitions } = this.#options;
     const { cluster, inventory } = loop();
     if (cluster.unheardHosts().length === 0) return true;
-    return inventory.all().some(({ record: { wanted, definition, started } }) => {
-      const digests = wanted === "undefined" ? [] : [definition, started?.definition ?? definition];
+    return inventory.all().some(({ record }) => {
+      const digests = record.wanted === "undefined" ? [] : [record.definition, runningDefinition(record)];
       const disks = digests.flatMap((digest) => definitions.peek(digest)?.parsed.disks ?? []);
       return disks.some(({ images }) =>
         images.some(({ storage }) => storage && kindOf(storage)?.name === kind),
@@ -136,7 +137,7 @@ export class VmStorage {
     const { definitions, otherNodes, logFailure } = this.#options;
     const defined = [];
     for (const { record, ...use } of users)
-      for (const digest of new Set([record.definition, record.started?.definition ?? record.definition]))
+      for (const digest of new Set([record.definition, runningDefinition(record)]))
         defined.push({ vm: record.vm, xml: (await definitions.find(digest, otherNodes())).xml, ...use });
     const order = { view, otherNodes: otherNodes(), config: definitions.storageConfig };
     const { blocked, failures, problems } = await this.host.join(defined, order);
@@ -265,9 +266,9 @@ export class VmStorage {
     if (record !== null) await act(await this.#definedBy(record));
   }
 
-  async #definedBy({ vm, definition, started }: VmRecord): Promise<DefinedVm> {
+  async #definedBy(record: VmRecord): Promise<DefinedVm> {
     const { definitions, otherNodes } = this.#options;
-    return { vm, xml: (await definitions.find(started?.definition ?? definition, otherNodes())).xml };
+    return { vm: record.vm, xml: (await definitions.find(runningDefinition(record), otherNodes())).xml };
   }
 }
 

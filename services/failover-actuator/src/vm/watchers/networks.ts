@@ -6,6 +6,7 @@ import {
   type NicLink,
   type NodeId,
   type PeersMessage,
+  runningDefinition,
 } from "@quorate/contracts";
 import { lacksRingZero, shouldWithdraw, type VmsLoop } from "@quorate/core-vm";
 import type { Carrier } from "@quorate/host";
@@ -167,7 +168,7 @@ export class Networks {
     const used = new Set<string>();
     for (const { vm, record } of Object.values(vmLoop.host.vms)) {
       if (record === null || record.released !== null) continue;
-      const nics = definitions.peek(record.started?.definition ?? record.definition)?.parsed.nics ?? [];
+      const nics = definitions.peek(runningDefinition(record))?.parsed.nics ?? [];
       const loss = this.lossFor(
         [...nics, ...(record.started?.addedNics ?? [])],
         vmLoop.host.config.node,

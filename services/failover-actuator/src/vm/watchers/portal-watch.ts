@@ -1,9 +1,14 @@
-import { type FencingNote, memoized, type Reason, type UnnamedPortal } from "@quorate/contracts";
+import {
+  type FencingNote,
+  memoized,
+  type Reason,
+  runningDefinition,
+  type UnnamedPortal,
+} from "@quorate/contracts";
 import { BackgroundJob } from "@quorate/contracts/jobs";
 import type { VmsLoop, Inventory } from "@quorate/core-vm";
 import { couldBePortal, type VmGate, usesIscsi, watchKernelPortals } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
-import { runsWith } from "../migration/processors.ts";
 
 /** Every poll asks this, so a definition is parsed only once. */
 const hasIscsiDisk = memoized(({ xml }: { readonly xml: string }) => usesIscsi(xml));
@@ -81,7 +86,8 @@ export class PortalWatch {
   async #findPortals(): Promise<UnnamedPortal[]> {
     const { vmLoop, definitions, gate } = this.#options;
     const candidates = Object.values(vmLoop.host.vms).flatMap(({ vm, record, instance }) => {
-      const known = record === null || instance === null ? undefined : definitions.peek(runsWith(record));
+      const known =
+        record === null || instance === null ? undefined : definitions.peek(runningDefinition(record));
       return known !== undefined && hasIscsiDisk(known) ? [{ vm, xml: known.xml }] : [];
     });
     if (candidates.length === 0) return [];

@@ -1,4 +1,10 @@
-import { type LowSpace, type Replication, replicatedStorage, type VmReport } from "@quorate/contracts";
+import {
+  type LowSpace,
+  type Replication,
+  replicatedStorage,
+  runningDefinition,
+  type VmReport,
+} from "@quorate/contracts";
 import { BackgroundJob } from "@quorate/contracts/jobs";
 import { type DiskFile, lowSpaceOf, runningRecords, type VmsLoop } from "@quorate/core-vm";
 import { rawFilesOf } from "@quorate/host";
@@ -55,8 +61,8 @@ export class SpaceWatch {
   async #filesOfVms(): Promise<DiskFile[]> {
     const { vmLoop, definitions } = this.#options;
     const files: DiskFile[] = [];
-    for (const [vm, { started, definition }] of [...runningRecords(vmLoop.host)]) {
-      const known = definitions.peek(started?.definition ?? definition);
+    for (const [vm, record] of [...runningRecords(vmLoop.host)]) {
+      const known = definitions.peek(runningDefinition(record));
       if (known === undefined) continue;
       for (const disk of known.parsed.disks) {
         const { name: storage, kind } = storageUseOf(disk.images[0] ?? disk, definitions.sharedMounts);
