@@ -102,8 +102,7 @@ export class ToolSnapshots {
   }
 
   async #runUnderHold(vm: string, request: ImageRequest, isLastDisk: boolean): Promise<void> {
-    const session = this.#sessions.get(vm) ?? { hold: new SnapshotHold(this.#deps, vm) };
-    this.#sessions.set(vm, session);
+    const session = this.#sessions.getOrInsertComputed(vm, () => ({ hold: new SnapshotHold(this.#deps, vm) }));
     clearTimeout(session.timer);
     session.timer = undefined;
     try {
