@@ -1,17 +1,20 @@
-/** Formats a table. Each column is as wide as its widest cell, with two spaces between columns. */
-export function formatTable(rows: readonly (readonly string[])[]): string {
-  const widths = rows.reduce<number[]>(
-    (known, row) =>
-      row.map((cell, index) => Math.max(cell.length, known[index] ?? 0)).concat(known.slice(row.length)),
-    [],
+type Rows = readonly (readonly string[])[];
+
+/** Returns one line for each row. Each column is as wide as its widest cell, with two spaces between columns. */
+export function tableLines(rows: Rows): string[] {
+  const widths: number[] = [];
+  for (const row of rows)
+    for (const [column, cell] of row.entries()) widths[column] = Math.max(widths[column] ?? 0, cell.length);
+  return rows.map((row) =>
+    row
+      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+      .join("  ")
+      .trimEnd(),
   );
-  return rows
-    .map(
-      (row) =>
-        `${row
-          .map((cell, index) => cell.padEnd(widths[index] ?? 0))
-          .join("  ")
-          .trimEnd()}\n`,
-    )
+}
+
+export function formatTable(rows: Rows): string {
+  return tableLines(rows)
+    .map((line) => `${line}\n`)
     .join("");
 }

@@ -124,7 +124,7 @@ function ignoredTable(): string {
   const byDescription = new Map<string, string[]>();
   for (const row of CONFIG_REFERENCE.filter((candidate) => candidate.use === "ignored")) {
     const name = row.section === "" ? row.key : `${row.section}.${row.key}`;
-    byDescription.set(row.description, [...(byDescription.get(row.description) ?? []), `\`${name}\``]);
+    byDescription.getOrInsert(row.description, []).push(`\`${name}\``);
   }
   const sections = REFERENCE_SECTIONS.filter((row) => row.use === "ignored");
   return [

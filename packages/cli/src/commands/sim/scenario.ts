@@ -1,6 +1,7 @@
 import { EXIT_CODES, type ExitCode } from "@quorate/contracts";
 import { expectedLog, firstDifference, readScenario, runScenario, scenarioNames } from "@quorate/sim";
 import type { Output } from "../../output.ts";
+import { formatTable } from "../../table.ts";
 
 export interface ScenarioOptions {
   scenarios?: string;
@@ -15,10 +16,7 @@ export function listScenarios(options: ScenarioOptions, output: Output): ExitCod
     description: readScenario(name, options.scenarios).script.description,
   }));
   if (options.json === true) output.write(`${JSON.stringify(listed)}\n`);
-  else {
-    const width = Math.max(0, ...listed.map(({ name }) => name.length));
-    for (const { name, description } of listed) output.write(`${name.padEnd(width)}  ${description}\n`);
-  }
+  else output.write(formatTable(listed.map(({ name, description }) => [name, description])));
   return EXIT_CODES.ok;
 }
 

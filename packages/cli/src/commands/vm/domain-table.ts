@@ -1,4 +1,5 @@
 import { HostNames, type NodeId, quotedForShell } from "@quorate/contracts";
+import { tableLines } from "../../table.ts";
 import type { ForecastDomain as Domain } from "./failover-forecast.ts";
 
 const HEADER = ["NAME", "STATE", "MEMORY", "VCPUS", "AUTOSTART", "FAILOVER", "DISKS"];
@@ -13,17 +14,9 @@ export function domainTable(node: NodeId, domains: readonly Domain[], hosts = ne
 }
 
 export function domainLines(domains: readonly Domain[]): string {
-  const rows = domains.map(cellsOf);
-  const widths = HEADER.map((head, column) =>
-    Math.max(head.length, ...rows.map((row) => row[column]?.length ?? 0)),
-  );
-  const line = (cells: readonly string[]) =>
-    cells
-      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-      .join("  ")
-      .trimEnd();
-  const lines = domains.flatMap((domain, index) => [line(rows[index] ?? []), ...remarksOn(domain)]);
-  return `${[line(HEADER), ...lines].join("\n")}\n`;
+  const [header, ...rows] = tableLines([HEADER, ...domains.map(cellsOf)]);
+  const lines = domains.flatMap((domain, index) => [rows[index], ...remarksOn(domain)]);
+  return `${[header, ...lines].join("\n")}\n`;
 }
 
 function cellsOf({ name, state, autostart, persistent, failover, meaning: parsed }: Domain): string[] {

@@ -177,8 +177,10 @@ export class Definitions {
   /** Like `add`, but revocable, for a command that may still be refused. */
   async stage(xml: string, parsed: VmDefinition): Promise<StagedDefinition> {
     const digest = definitionDigest(xml);
-    const entry = this.#staged.get(digest) ?? { commands: 0, stays: this.#store.hasDefinition(digest) };
-    this.#staged.set(digest, entry);
+    const entry = this.#staged.getOrInsertComputed(digest, () => ({
+      commands: 0,
+      stays: this.#store.hasDefinition(digest),
+    }));
     entry.commands += 1;
     const settle = (isUsed: boolean): void => {
       entry.stays ||= isUsed;

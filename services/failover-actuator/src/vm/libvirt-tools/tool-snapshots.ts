@@ -102,7 +102,9 @@ export class ToolSnapshots {
   }
 
   async #runUnderHold(vm: string, request: ImageRequest, isLastDisk: boolean): Promise<void> {
-    const session = this.#sessions.getOrInsertComputed(vm, () => ({ hold: new SnapshotHold(this.#deps, vm) }));
+    const session = this.#sessions.getOrInsertComputed(vm, () => ({
+      hold: new SnapshotHold(this.#deps, vm),
+    }));
     clearTimeout(session.timer);
     session.timer = undefined;
     try {

@@ -345,7 +345,7 @@ export class OfferWatch {
       for (const { kind, what, nodes, vms } of summariseOffers(needs[use], offers).lacking) {
         if (use === "live" && kind === VALID_DEFINITION) continue;
         const lack = { what, nodes, ...(use === "both" ? {} : { only: use }) };
-        for (const vm of vms) lacks.set(vm, [...(lacks.get(vm) ?? []), lack]);
+        for (const vm of vms) lacks.getOrInsert(vm, []).push(lack);
       }
     }
     const hugepages = hugepagePools([...needs.both, ...needs.start], offers);
