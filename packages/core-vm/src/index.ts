@@ -173,6 +173,7 @@ export { planRename, vmToRename } from "./commands/rename.ts";
 export { planRestart, type RestartOrder, restartingHost } from "./commands/restart.ts";
 export { planStart, type StartRequest, startSentences } from "./commands/start.ts";
 export { type ClusterStatus, NO_STATUS, type VmStatus } from "./commands/status.ts";
+export { VmRefusal } from "./commands/several.ts";
 export { planStop } from "./commands/stop.ts";
 export {
   type ComparedVm,

@@ -107,8 +107,22 @@ it("does not exit as if nothing was done when a later VM is refused", async () =
 
 it("sends one request, and goes no further than a VM that does not return", async () => {
   slow = "a";
+  extra = { table: [{ vm: "a", owner: 4, placement: GIVEN, movingTo: null, isRestarting: true }] };
   expect((await vm("restart", "--all", "--timeout", "1ms")).error.message).toContain("Nothing was done to b");
   expect(commands).toMatchObject([{ vm: "a", repeatForMs: 1 }]);
+});
+
+it("repeats an order that the master has lost for the same instance, and says why it is refused", async () => {
+  slow = "a";
+  afterAnswer = () => (refused = commands.length === 0 ? null : "a");
+  expect((await vm("restart", "a", "--timeout", "1ms")).error.message).toContain("accepted again: No room.");
+  expect(commands[1]).toEqual({ kind: "restart", vm: "a", placement: GIVEN });
+});
+
+it("does not take an earlier withdrawal for that of a forced restart", async () => {
+  slow = "a";
+  extra = { refusedMoves: [{ vm: "a", to: 4, why: "an operator withdrew its stop", isCancelled: true }] };
+  expect(await vm("restart", "a", "--force")).toMatchObject({ exit: 0, forced: true });
 });
 
 it("does not take a live migration for the restart", async () => {

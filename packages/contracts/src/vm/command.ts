@@ -3,7 +3,7 @@ import { z } from "zod";
 import { NodeIdSchema } from "../cluster-config.ts";
 import { MovePurposeSchema } from "./balancing.ts";
 import { MigrationBandwidthSchema } from "./migration.ts";
-import { VmIdSchema, VmMoveSchema } from "./record.ts";
+import { PlacementNameSchema, VmIdSchema, VmMoveSchema } from "./record.ts";
 import { VmRulesSchema } from "./rules.ts";
 
 /** The guest is forced off instead of asked to shut down. The caller asks its host for that with `machine-force-off`. */
@@ -30,6 +30,8 @@ export const VmCommandSchema = z.discriminatedUnion("kind", [
     force,
     /** The VMs that the caller restarts afterwards. The command is refused unless they run too. */
     later: z.array(VmIdSchema).optional(),
+    /** Set when the command is repeated. It is refused unless this instance still runs, so nothing restarts twice. */
+    placement: PlacementNameSchema.optional(),
     /** For this long, the order is repeated if a master loses it. */
     repeatForMs: z.int().min(0).optional(),
   }),

@@ -35,11 +35,12 @@ export interface RestartPlan extends PlanSentences {
 export function planRestart(
   status: ClusterStatus,
   master: Master | null,
-  { vm, later = [], force = false }: Omit<VmCommandOf<"restart">, "kind">,
+  { vm, later = [], force = false, placement }: Omit<VmCommandOf<"restart">, "kind">,
 ): RestartPlan {
   const own = status.vms.get(vm);
   if (own === undefined) throw unknownVm(vm);
-  const order = { vm, placement: requireRunning(own) };
+  const running = requireRunning(own);
+  const order = { vm, placement: placement ?? running };
   const others = statusesOf(status, later);
   for (const other of others) requireRunning(other);
   if (force) refuseForceOnOlderHosts([own, ...others]);

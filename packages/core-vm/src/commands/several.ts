@@ -1,10 +1,13 @@
 /** What `vm start` and `vm stop` share, because both take several VMs. */
-import { type DesiredVm, nullIfExpected, type VmId } from "@quorate/contracts";
+import { type DesiredVm, QuorateError, type VmId } from "@quorate/contracts";
 import type { VmStatus } from "./status.ts";
 
+/** The refusal of a command's first VM, as opposed to a refusal of the command as a whole. */
+export class VmRefusal extends QuorateError {}
+
 /**
- * Returns the entries of the VMs before the first one that is refused, or throws if that is the first of all. The caller
- * plans the others again after its commit, and so gets the refusal.
+ * Returns the entries of the VMs before the first one that is refused, or throws VmRefusal if that is the first of all.
+ * The caller plans the others again after its commit, and so gets the refusal.
  */
 export function entriesUntilRefusal(vms: readonly VmId[], entryOf: (vm: VmId) => DesiredVm): DesiredVm[] {
   const entries: DesiredVm[] = [];
@@ -12,8 +15,9 @@ export function entriesUntilRefusal(vms: readonly VmId[], entryOf: (vm: VmId) =>
     try {
       entries.push(entryOf(vm));
     } catch (error) {
-      if (entries.length === 0) throw error;
-      return nullIfExpected(error) ?? entries;
+      if (!(error instanceof QuorateError)) throw error;
+      if (entries.length > 0) return entries;
+      throw new VmRefusal(error.code, error.message, error.hint, { cause: error });
     }
   }
   return entries;

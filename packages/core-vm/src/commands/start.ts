@@ -76,12 +76,14 @@ export function startSentences(
   withdrawnRestarts: readonly VmId[],
 ): PlanSentences {
   const statuses = statusesOf(status, vms);
-  const unstopped = statuses.filter((each) => isStopPending(each) || withdrawnRestarts.includes(each.vm));
+  const withdrawn = new Set(withdrawnRestarts);
+  const isUnstopped = (each: VmStatus) => isStopPending(each) || withdrawn.has(each.vm);
+  const unstopped = statuses.filter(isUnstopped);
   // `vm start` allows a failed guest another restart.
-  const running = statuses.filter(
-    (each) => isAlready(each, "running") && !each.hasRestartHold && !unstopped.includes(each),
-  );
-  const left = statuses.filter((each) => !running.includes(each));
+  const runsAlready = (each: VmStatus) =>
+    isAlready(each, "running") && !each.hasRestartHold && !isUnstopped(each);
+  const running = statuses.filter(runsAlready);
+  const left = statuses.filter((each) => !runsAlready(each));
   const paused = left.filter(({ state, hasRestartHold }) => state === "paused" && !hasRestartHold);
   const conflicts = left.flatMap(({ diskConflict }) => diskConflict ?? []);
   const explained = new Set([...running, ...unstopped, ...paused, ...conflicts].map(({ vm }) => vm));
@@ -115,7 +117,9 @@ export function startSentences(
         : [],
     ),
   ];
-  return { effects, obstacles, outcome: [...effects, ...obstacles], notes };
+  // Only a preview says why a VM has waited so far. The command may end that wait, as it does after too many restarts.
+  const waits = statusesOf(status, starting).flatMap(({ blocked }) => blocked ?? []);
+  return { effects, obstacles: [...obstacles, ...waits], outcome: [...effects, ...obstacles], notes };
 }
 
 function namesOf(statuses: readonly VmStatus[]): VmId[] {

@@ -18,6 +18,7 @@ import {
   record,
   replicated,
   report,
+  WAITS,
   withReplicated,
 } from "@quorate/queries/test/vm-fixture";
 import { mentioning } from "@quorate/testing";
@@ -89,6 +90,11 @@ it("does not promise the start of a VM whose disk another one has open", () => {
   expect(textOf("stopped", ["old"], cluster)).not.toContain("disk");
 });
 
+it("shows in the preview of a start why the VM waits", () => {
+  const plan = planStart(viewOf(known()), statusOf(known()), { vms: ["db"], by: null });
+  expect([plan.obstacles, plan.outcome]).toEqual([[WAITS], [mentioning("will start db")]]);
+});
+
 it("does not promise the start of a VM that somebody has paused", () => {
   const reports = known().reports.map((report) => ({
     ...report,
@@ -153,6 +159,11 @@ it("restarts only if all VMs of the command run", () => {
   expect(restart(known(), "raw").order).toEqual({ vm: "web", placement: GIVEN });
   expect(() => restart(known(), "old")).toThrow(refusal("MACHINE_NOT_RUNNING", "old"));
   expect(() => restart(known({ silent: [2] }))).toThrow(refusal("MACHINE_NOT_RUNNING", "unknown"));
+});
+
+it("repeats a restart only for the instance that it was ordered for", () => {
+  const order = { vm: "web", placement: { term: 2, number: 7 } };
+  expect(planRestart(statusOf(known()), null, order).order).toEqual(order);
 });
 
 it("moves no VM that has no host, or that is on the target", () => {

@@ -2,10 +2,12 @@
 import { QuorateError, type VmCommand } from "@quorate/contracts";
 import { revisionDigest } from "@quorate/corosync-conf";
 import type { KnownVms } from "@quorate/queries";
-import { GIVEN, known } from "@quorate/queries/test/vm-fixture";
+import { GIVEN, known, record, report } from "@quorate/queries/test/vm-fixture";
 import type { Bus } from "@quorate/runtime";
 import { CLUSTER_CONF, mentioning } from "@quorate/testing";
 import { describe, beforeEach, expect, it, onTestFinished } from "vitest";
+import type { CommandContext } from "../../src/vm/commands/context.ts";
+import { move, type MoveDeps } from "../../src/vm/commands/move.ts";
 import { RestartOrders } from "../../src/vm/commands/restart.ts";
 import { configFor, definitionOf, type VmHost, VmSite } from "./support/vm-site.ts";
 
@@ -69,6 +71,14 @@ describe("a command", () => {
     expect(wantedOf("a", "b")).toEqual(["running", "stopped"]);
   });
 
+  it("names the VMs that it has left alone if the first one is refused", async () => {
+    await expect(send({ kind: "start", vms: ["nobody", "a", "b"] })).rejects.toMatchObject({
+      code: "MACHINE_UNKNOWN",
+      message: mentioning("stopped at nobody", "Nothing was done to a, b"),
+    });
+    expect(wantedOf("a", "b")).toEqual(["stopped", "stopped"]);
+  });
+
   it("changes the records and the rules, and is completed by a repetition if only the records were", async () => {
     failure = new QuorateError("NOT_QUORATE", "No quorum.", "");
     const rename = { kind: "rename", vm: "a", to: "c" } as const;
@@ -117,11 +127,47 @@ describe("a command", () => {
   });
 });
 
+it.each([4, 2])("the dry run of a move on node %i has the refusal of the master", async (nodeId) => {
+  const reports = known().reports.map((each) => ({ ...each, features: ["safe-defaults"] }));
+  const stateOf = () => ({ name: "migrating", owner: 2, migration: { to: 8 } });
+  const depsOf = (node: number) => {
+    const master = { term: node === 4 ? 3 : null, stateOf };
+    return { vmLoop: { master, cluster: {} }, inventory: { reports } } as unknown as MoveDeps;
+  };
+  const command = { kind: "move", vm: "web", to: 4 } as const;
+  const request = async (_service: string, verb: string): Promise<object> => {
+    if (verb === "status") return { quorum: { leader: 4 } };
+    return verb === "machine-command" ? dryRunOn(4) : known({ reports, report: reports[1] ?? null });
+  };
+  const dryRunOn = (node: number) =>
+    move(
+      depsOf(node),
+      { bus: { nodeId: node, request }, isDryRun: true } as unknown as CommandContext,
+      command,
+    );
+  await expect(dryRunOn(nodeId)).rejects.toMatchObject({ message: "web is being moved to node 8." });
+});
+
+it("the order of a restart is not repeated after a start on this host", async () => {
+  const verbs: string[] = [];
+  const request = async (_service: string, verb: string) => {
+    verbs.push(verb);
+    return verb === "status" ? { quorum: { leader: 4 } } : known();
+  };
+  const orders = new RestartOrders({ nodeId: 4, request } as unknown as Bus, () => undefined);
+  const repeated = orders.repeatIfLost({ vm: "web", placement: GIVEN }, LIMIT_MS);
+  orders.withdraw(["web"]);
+  await repeated;
+  expect(verbs).toEqual(["machines", "status"]);
+});
+
 it("the order of a restart is repeated while the master lacks it, and not once it is withdrawn", async () => {
   const entry = { vm: "web", owner: 2, placement: GIVEN, movingTo: null };
   const withdrawal = { vm: "web", to: 2, why: "an operator withdrew its stop", isCancelled: true as const };
   const answers: KnownVms[] = [
     known({ table: [{ ...entry, isRestarting: true }] }),
+    // A new master knows the VM's record before it knows of the instance.
+    known({ table: [], reports: [report(2, [record("web")])] }),
     known({ table: [entry] }),
     known({ table: [entry], refusedMoves: [withdrawal] }),
   ];
@@ -135,5 +181,8 @@ it("the order of a restart is repeated while the master lacks it, and not once i
   const orders = new RestartOrders({ nodeId: 4, request } as unknown as Bus, (error) => failures.push(error));
   onTestFinished(() => orders.close());
   await orders.repeatIfLost({ vm: "web", placement: GIVEN }, LIMIT_MS);
-  expect([verbs, failures]).toEqual([["machines", "machines", "machine-restart-instance", "machines"], []]);
+  expect([verbs, failures]).toEqual([
+    ["machines", "machines", "machines", "machine-restart-instance", "machines"],
+    [],
+  ]);
 });

@@ -57,12 +57,15 @@ async function restart(bus: Bus, vm: string, later: string[], wait: WaitOptions,
     repeatForMs: limitMs,
   });
   progress(outcomeText(answer));
+  // With --force, a guest that is stopping already gets no order, so the master may still show an earlier withdrawal.
+  let wasOrdered = force !== true;
   const whyNotYet = async (known: VmKnowledge, line: VmLine) => {
     progress(forced.news(known, vm));
     const stage = restarted === undefined ? "ended" : restartProgress(known, line, restarted);
     if (stage === "unknown" || stage === "ended") return null;
     if (force === true) await askToForceOff(bus, known, line);
-    if (stage === "withdrawn")
+    wasOrdered ||= stage === "ordered";
+    if (stage === "withdrawn" && wasOrdered)
       throw new QuorateError(
         "MACHINE_BUSY",
         `The restart of ${vm} was withdrawn while this command waited.`,
@@ -74,12 +77,15 @@ async function restart(bus: Bus, vm: string, later: string[], wait: WaitOptions,
         `${vm} is being moved to node ${line.movingTo} instead of restarted.`,
         `Afterwards, repeat: quorate vm restart ${quotedForShell(vm)}`,
       );
-    if (!isActive(line)) return null;
-    const otherwise =
+    // The actuator repeats a lost order too, but not after its own restart, and it does not pass on a refusal.
+    const refusal =
       stage === "lost"
-        ? "it still runs, and the order was not accepted again"
-        : "its guest has not shut down yet";
-    return stopNotes(line, line.stopping)[0] ?? otherwise;
+        ? await sendCommand(bus, { kind: "restart", vm, placement: restarted }).catch(asFailure)
+        : null;
+    if (!isActive(line)) return null;
+    return refusal instanceof QuorateError
+      ? `it still runs, and the order was not accepted again: ${refusal.message}`
+      : (stopNotes(line, line.stopping)[0] ?? "its guest has not shut down yet");
   };
   const hint = `A restart that has begun continues. While the guest still runs, this withdraws it: quorate vm start ${quotedForShell(vm)}`;
   return untilWanted(bus, bus.nodeId, { vms: [vm], wanted: "running", whyNotYet, hint }, wait);

@@ -14,7 +14,7 @@ export interface MoveDeps {
 
 /** Resolves when the master has accepted the order, if one is needed. Throws QuorateError. */
 export async function move(
-  { vmLoop }: MoveDeps,
+  deps: MoveDeps,
   { bus, by, isDryRun }: CommandContext,
   command: VmCommandOf<"move">,
 ): Promise<CommandAnswer> {
@@ -24,14 +24,19 @@ export async function move(
   const line = lines.find((each) => each.vm === vm);
   const obstacles = [
     ...(line === undefined ? [] : moveObstacles(line, to)),
-    ...(isInView(vmLoop.cluster, to) ? [] : [`Node ${to} is not a member of the cluster at present.`]),
+    ...(isInView(deps.vmLoop.cluster, to) ? [] : [`Node ${to} is not a member of the cluster at present.`]),
   ];
   const facts = { obstacles, groupWarnings: groupWarnings(known.own.groups, lines, vm, to) };
-  const plan = planMove(clusterStatus(known), facts, command);
+  const status = clusterStatus(known);
+  const plan = planMove(status, facts, command);
   if (!plan.needsOrder) return answerOf(plan);
   const master = await currentMaster(bus, "There is no master at present, so no VM can be moved.");
   const order = { vm, to, bandwidthMibPerS, purpose, by: by ?? undefined };
   if (!isDryRun) await bus.request("failover-actuator", "machine-move", master, order, ASK_LIMIT_MS);
+  else if (deps.vmLoop.master.term !== null) refuseOrder(deps, order);
+  // A master that runs 1.1.0 has no dry run, so it refuses only when it gets the order.
+  else if (master !== bus.nodeId && !status.hasOlderMaster)
+    await bus.request("failover-actuator", "machine-command", master, { command, isDryRun }, ASK_LIMIT_MS);
   return answerOf(plan);
 }
 
@@ -41,8 +46,12 @@ export function acceptMove(
   order: { vm: string; to: NodeId; bandwidthMibPerS?: number | undefined; by?: Issuer | undefined },
 ) {
   const term = masterTerm(deps);
-  const reporting = deps.inventory.reports.map(({ node }) => node);
-  refuseMoveOrder(deps.vmLoop.master, reporting, order);
+  refuseOrder(deps, order);
   deps.vmLoop.toMaster({ kind: "move", ...order });
   return { term };
+}
+
+function refuseOrder(deps: MoveDeps, order: { vm: string; to: NodeId }): void {
+  const reporting = deps.inventory.reports.map(({ node }) => node);
+  refuseMoveOrder(deps.vmLoop.master, reporting, order);
 }

@@ -2,7 +2,7 @@
 import { type Issuer, nullIfExpected, QuorateError, type VmCommandOf } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { planRestart, type RestartOrder, restartingHost, type VmsLoop } from "@quorate/core-vm";
-import { ASK_LIMIT_MS, fetchVmKnowledge, linesOf, restartProgress } from "@quorate/queries";
+import { ASK_LIMIT_MS, fetchVmKnowledge, linesOf, placementOf, restartProgress } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import { masterTerm } from "./confirm-off.ts";
 import { answerOf, type CommandAnswer, type CommandContext } from "./context.ts";
@@ -37,7 +37,7 @@ export async function restart(
   }
   const order = { ...plan.order, by: context.by ?? undefined };
   if (!plan.isUnderWay) await send(bus, order);
-  void orders.repeatIfLost(order, command.repeatForMs ?? 0);
+  if (command.repeatForMs !== undefined) void orders.repeatIfLost(order, command.repeatForMs);
   return { ...answerOf(plan), restarted: order.placement };
 }
 
@@ -65,6 +65,11 @@ export class RestartOrders {
     if (isCurrent()) this.#orders.delete(vm);
   }
 
+  /** A master cannot withdraw an order that it has lost, so a start also ends the repetition. */
+  withdraw(vms: readonly string[]): void {
+    for (const vm of vms) this.#orders.delete(vm);
+  }
+
   close(): void {
     this.#orders.clear();
   }
@@ -73,9 +78,10 @@ export class RestartOrders {
   async #review(order: IssuedOrder, isCurrent: () => boolean): Promise<boolean> {
     const known = await fetchVmKnowledge(this.#bus, this.#bus.nodeId, { vms: [order.vm] });
     const line = linesOf(known).find(({ vm }) => vm === order.vm);
-    // A new master lists a VM only once its host has reported.
     if (line === undefined) return false;
     if (line.wanted !== "running") return true;
+    // A new master knows of an instance only once its host has reported, so a missing one may not have ended.
+    if (placementOf(known, line) === null) return false;
     const progress = restartProgress(known, line, order.placement);
     if (progress === "lost" && isCurrent()) await send(this.#bus, order);
     return progress === "ended" || progress === "withdrawn" || progress === "moving";

@@ -26,6 +26,7 @@ export function serveCommands(bus: Bus, deps: Deps): BusSubscription[] {
   const carryOut = (context: CommandContext, command: VmCommand): Promise<CommandAnswer> => {
     switch (command.kind) {
       case "start":
+        if (!context.isDryRun && command.waits !== true) orders.withdraw(command.vms);
         return start(deps, context, command);
       case "stop":
         return stop(deps, context, command);

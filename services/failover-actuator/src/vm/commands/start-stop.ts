@@ -15,6 +15,7 @@ import {
   planStop,
   type StartRequest,
   startSentences,
+  VmRefusal,
 } from "@quorate/core-vm";
 import { ASK_LIMIT_MS } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
@@ -64,7 +65,12 @@ async function commitInBatches<Plan extends CommandPlan>(
   vms: VmId[],
   planFor: (vms: VmId[]) => Plan,
 ) {
-  const plan = planFor(vms);
+  let plan: Plan;
+  try {
+    plan = planFor(vms);
+  } catch (error) {
+    throw error instanceof VmRefusal && vms.length > 1 ? stoppedAt(error, vms, ...vms.slice(0, 1)) : error;
+  }
   const machines: RecordedVm[] = [];
   while (machines.length < vms.length) {
     const batch = vms.slice(machines.length, machines.length + COMMAND_BATCH_SIZE);
