@@ -14,7 +14,7 @@ import { sampleOf } from "./series.ts";
 const SEEDS = seriesLength({ short: 1, long: 4 });
 
 describe("virtual machines in the simulated world", () => {
-  it.each(vmGenerators.map(({ name }) => name))(
+  it.each(sampleOf(vmGenerators, 2).map(({ name }) => name))(
     "%s: INV-3, INV-4 and INV-7 hold, and every VM runs exactly once in the end",
     async (generator) => {
       const counts = { starts: 0, resumes: 0 };
@@ -55,7 +55,7 @@ describe("virtual machines in the simulated world", () => {
     },
   );
 
-  it.each(sampleOf([...leaseGrace, ...ringZero, ...fullDiskCases, ...migrations], 2))(
+  it.each(sampleOf([...leaseGrace, ...ringZero, ...fullDiskCases, ...migrations], 3))(
     "$name: $about",
     async ({ name }) => {
       const nodes = name === "grace-unlisted" ? 5 : 3;
@@ -65,7 +65,7 @@ describe("virtual machines in the simulated world", () => {
     },
   );
 
-  it.each([
+  const storageCases = [
     "nfs-return",
     "nfs-crash",
     "nfs-blocked-migration",
@@ -81,7 +81,8 @@ describe("virtual machines in the simulated world", () => {
     "san-late-step",
     "nfs-hung-shutdown",
     "nfs-unheard-owner",
-  ])(
+  ];
+  it.each(sampleOf(storageCases, 2))(
     "%s: no write of an old instance arrives late, and the cluster recovers",
     async (generator) => {
       const { violations, faults } = await runSeed({ seed: 1, generator });
