@@ -23,7 +23,7 @@ export const CATCHING_SEEDS: Readonly<Record<string, { generator: string; seed: 
   "clean-before-the-return": { generator: "machines-away-and-back", seed: 15 },
   "no-return-with-anothers-copy": { generator: "machines-stale-claim", seed: 11 },
   "no-return-before-answer": { generator: "machines-stale-claim", seed: 11 },
-  "migration-after-the-source-is-over": { generator: "machines-slow-orders-near-cut", seed: 8 },
+  "migration-after-the-source-is-over": { generator: "machines-mixed", seed: 26 },
   "returning-host-keeps-its-vms": { generator: "machines-blip", seed: 61 },
   "rebooted-host-is-not-awaited": { generator: "machines-lost-host", seed: 16 },
   "end-before-protected": { generator: "machines-unprotected-unheard", seed: 9 },

@@ -26,6 +26,9 @@ export async function catchMutation(mutation: Mutation, signal: AbortSignal): Pr
     throw new Error(`None of ${seedsRun} seeds has caught ${mutation.name}.${other}`);
   }
   const control = await runAttempt(mutation, caught.attempt, caught.seed);
-  if (control !== null) throw new Error(`Even with every guard in place, ${describe(control)}`);
+  // The runs for a safety guard have no healing phase, so they need not end with a settled cluster.
+  const isUnhealed = mutation.breaks === "safety" && control?.invariant === "LIVENESS";
+  if (control !== null && !isUnhealed)
+    throw new Error(`Even with every guard in place, ${describe(control)}`);
   return { mutation, finding: caught, seedsRun };
 }
