@@ -3,7 +3,7 @@ import { chmodSync, copyFileSync, mkdirSync, rmSync, writeFileSync } from "node:
 import { join } from "node:path";
 import { parseConfiguration } from "@quorate/queries";
 import { GIVEN, known } from "@quorate/queries/test/vm-fixture";
-import { type ConfigRef, QuorateError, type QuorumMessage } from "@quorate/contracts";
+import { type ConfigRef, type PolicyChange, QuorateError, type QuorumMessage } from "@quorate/contracts";
 import { revisionDigest, readClusterConfig, setConfigVersion, printDocument } from "@quorate/corosync-conf";
 import { Bus, createLogger, EventPublisher, makeHostKey, readBusCredentials } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
@@ -310,10 +310,9 @@ describe("commands on a node whose membership and actuator are down", () => {
       text = `${CLUSTER_CONF}machines {\n\tvm {\n\t\tname: web\n\t\thosts: 2\n\t}\n}\n`;
       committed = { ...committed, digest: revisionDigest(text) };
       leader = 4;
-      const reports = known().reports.map((report) => ({ ...report, features: ["vm-rules"] }));
       const rules = [{ vm: "web", hosts: [2] }];
       const served = [
-        bus.serve("failover-actuator", "machines", () => answer({ reports, rules })),
+        bus.serve("failover-actuator", "machines", () => answer({ rules })),
         bus.serve("failover-actuator", "machine-plan-moves", () => {
           throw new QuorateError("MACHINE_BUSY", "No VM is moved.", "Later.");
         }),
@@ -324,18 +323,25 @@ describe("commands on a node whose membership and actuator are down", () => {
       });
     }
 
-    it("say what a policy would change, and change nothing", async () => {
-      serveVms();
-      const before = text;
-      const line = "vm policy web --hosts default --after db --prio 3 --move live --dry-run";
-      expect((await run(line)).out).toMatch(
-        /priority +0 -> 3\n +only on +2 -> default\n +after +default -> db/,
-      );
-      expect(JSON.parse((await run("vm policy web --hosts 2 --dry-run --json")).out)).toMatchObject({
-        changed: false,
-        changes: [],
+    /** Answers each VM command with this change of a policy, and returns the list of the requests. */
+    function servePolicy(policy: PolicyChange): unknown[] {
+      const requests: unknown[] = [];
+      const served = bus.serve("failover-actuator", "machine-command", (request) => {
+        requests.push(request);
+        return { effects: [], obstacles: [], outcome: [], notes: [], machines: [], updated: [], policy };
       });
-      expect(text).toBe(before);
+      onTestFinished(() => served.unsubscribe());
+      return requests;
+    }
+
+    it("say what a policy would change, in a dry run", async () => {
+      serveVms();
+      const previous = { prio: 0, move: "live", relocateAfterMs: null } as const;
+      const rules = { before: { vm: "web", hosts: [2] }, after: { vm: "web" }, warnings: [] };
+      const requests = servePolicy({ isChanged: true, node: 2, previous, rules });
+      const { out } = await run("vm policy web --hosts default --prio 3 --move live --dry-run");
+      expect(out).toMatch(/priority +0 -> 3\n +only on +2 -> default\n/);
+      expect(requests).toMatchObject([{ isDryRun: true, command: { prio: 3 } }]);
     });
 
     it("give a remedy, once, for a VM that may not leave a drained host", async () => {
@@ -345,8 +351,11 @@ describe("commands on a node whose membership and actuator are down", () => {
       serveVms((change) => known({ ...change, ...(++polls > 4 ? { table: moved } : { blocked }) }));
       const hints = (await run("node drain 2")).out.match(/(?<=quorate )vm policy .*/g);
       expect(hints).toEqual(["vm policy web --hosts default"]);
+      const requests = servePolicy({ isChanged: true, node: 2 });
       expect((await run(hints?.[0] ?? "")).code).toBe(0);
-      expect(text).not.toContain("hosts: 2");
+      expect(requests).toMatchObject([
+        { isDryRun: false, command: { vm: "web", rules: { hosts: "default" } } },
+      ]);
     });
 
     it("say once that a drain waits for a paused VM, and how to resume it", async () => {

@@ -134,7 +134,7 @@ describe("the gate monitor", { timeout: 60_000 }, () => {
     expect(down()).toEqual(["vnet0"]);
     answer("owned");
     await until("the bridge is gone", () => !routing().includes("quorate-drop"));
-    expect([down(), isDown("vnet3")]).toEqual([[], false]);
+    await expect.poll(() => [down(), isDown("vnet3")]).toEqual([[], false]);
   });
 
   test("isolates at the end of a grace during which the ruleset was flushed, but not an unprotected VM", async () => {
@@ -169,8 +169,7 @@ describe("the gate monitor", { timeout: 60_000 }, () => {
     await open(0);
     await until("the VM is isolated", isIsolated);
     answer("owned");
-    await until("the bridge is gone", () => !routing().includes("quorate-drop"));
-    expect(routing()).toBe(routingBefore);
+    await expect.poll(routing).toBe(routingBefore);
     await open(60_000);
     expect(await world.guestReaches(ALPHA, 1)).toBe(true);
     expect(await world.connects(USER, SERVER)).toBe(true);

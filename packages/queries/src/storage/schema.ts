@@ -22,7 +22,7 @@ const StorageLineSchema = UsedStorageSchema.extend({
       probe: z.string(),
       nodes: NodesSchema,
       isGone: z.boolean().describe("False: the probe itself could not run."),
-      why: z.string().nullable(),
+      why: z.string().nullable().describe("Null: the host gave no reason."),
     }),
   ),
 });

@@ -5,7 +5,7 @@ import { Migrations, type MigrationsOptions } from "../../src/vm/migration/migra
 
 const [HERE, THERE, BACK] = [1, 2, 3].map((number) => ({ term: 1, number })) as [Name, Name, Name];
 const STEP = { kind: "migrate-instance", vm: "vm1", placement: HERE, to: 8, target: THERE } as const;
-const ON_CEPH = "<source protocol='rbd' name='vms/vm1'/>";
+const ON_CEPH = "<domain><devices><disk><source protocol='rbd' name='vms/vm1'/></disk></devices></domain>";
 type Name = { term: number; number: number };
 
 /** libvirt confirms each migration at once, and the source's QEMU exits when the test says so. */

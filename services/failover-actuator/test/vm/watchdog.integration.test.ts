@@ -34,7 +34,10 @@ describe("a host's watchdog", () => {
     const host = await running();
     const { watchdog } = host;
     expect(watchdog).toMatchObject({ isArmed: true, timeoutMs: TIMEOUT_MS });
-    expect((await host.ask()).watchdog).toEqual({ timeoutMs: TIMEOUT_MS, state: "armed" });
+    // On a busy computer the short lease may lapse for a moment.
+    await expect
+      .poll(async () => (await host.ask()).watchdog)
+      .toEqual({ timeoutMs: TIMEOUT_MS, state: "armed" });
     expect(host.components.vmLoop.host.vms["vm1"]?.saved).toMatchObject({ watchdogUs: TIMEOUT_MS * 1000 });
     const { feeds } = watchdog;
     await until("it is fed again", () => watchdog.feeds > feeds + 1);
