@@ -109,6 +109,7 @@ export { serveHostStatus } from "./status/serve-status.ts";
 export { askOtherHost, recentAnswers } from "./status/other-hosts.ts";
 export { startingVms, troubledHosts, verdictOf, VERDICTS } from "./status/verdict.ts";
 export { hostNamesOf, readHostNames } from "./host-names.ts";
+export { tableLines } from "./table-lines.ts";
 export { localTime } from "./local-time.ts";
 export { type Tolerance, toleranceOf, ToleranceSchema } from "./vm/tolerance.ts";
 export { type Loss, type NodeLine, type Status, StatusSchema } from "./status/schema.ts";

@@ -13,6 +13,7 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import type { Answer } from "@quorate/runtime";
+import { tableLines } from "../table-lines.ts";
 import { withGroupNotes } from "./broken-groups.ts";
 import type { VmLine } from "./schema.ts";
 import { healthFields, healthNotes, healthText } from "./health.ts";
@@ -439,13 +440,7 @@ export function vmTable(lines: readonly VmLine[], hosts = new HostNames([])): st
     columns.map(({ title }) => title),
     ...lines.map((line) => columns.map(({ of }) => of(line, hosts))),
   ];
-  const widths = columns.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
-  const text = rows.map((row) =>
-    row
-      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-      .join("  ")
-      .trimEnd(),
-  );
+  const text = tableLines(rows);
   const notes = lines.flatMap((line) =>
     [
       ...(line.pending === true ? [pendingNote(line)] : []),

@@ -1,5 +1,5 @@
 import { HostNames, type NodeId, quotedForShell } from "@quorate/contracts";
-import { tableLines } from "../../table.ts";
+import { tableLines } from "@quorate/queries";
 import type { ForecastDomain as Domain } from "./failover-forecast.ts";
 
 const HEADER = ["NAME", "STATE", "MEMORY", "VCPUS", "AUTOSTART", "FAILOVER", "DISKS"];
