@@ -64,7 +64,6 @@ export function configurationOf(cluster: Case): string {
     (port) => `\tstorage {\n\t\taddress: ${STORAGE_ADDRESS}\n\t\tport: ${port}\n\t}\n`,
   );
   const withoutVms = clusterConf({ ...topologyOf(cluster), guests: 0 }, serviceCommand(process.execPath));
-  // Older releases do not know the key.
   const tools = cluster.followsTools ? "\tlibvirt_tools: follow\n" : "";
   const settings = `\tvcpu_percent: 10000\n\trelocate_after: ${RELOCATE_AFTER_MS}\n`;
   // A master that is short of CPU time would otherwise hand over to a played host, which cannot take the role.

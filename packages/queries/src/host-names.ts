@@ -26,7 +26,7 @@ export async function readHostNames(paths: NodeDirs): Promise<HostNames> {
     const bus = await openBus(where);
     try {
       const known = await requestVms(bus, where.nodeId, { vms: [], withoutReports: true });
-      return hosts.keeping(known.filtered?.namesLikeHosts ?? vmNamesIn(known));
+      return hosts.keeping(known.filtered?.namesLikeHosts ?? []);
     } finally {
       await bus.close();
     }

@@ -239,7 +239,12 @@ instance     on node 2, running
     expect((await quorate("vm", "show", "raw", "--json")).out).not.toContain("h4");
     await confirmOff({ runDir: where[1] }, "h2", () => Promise.resolve("h2"));
     expect(requests).toEqual([{ off: 2 }]);
-    own = known({ reports: [report(2, [record("node 8")], ["node 8"])], table: [], blocked: [] });
+    own = known({
+      filtered: { namesLikeHosts: ["node 8"] },
+      reports: [report(2, [record("node 8")], ["node 8"])],
+      table: [],
+      blocked: [],
+    });
     expect((await quorate("vm", "list")).out).toMatch(/^node 8 +h2 +running/m);
   });
 

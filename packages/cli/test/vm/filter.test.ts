@@ -143,10 +143,7 @@ describe("the answer about some VMs", () => {
   });
 });
 
-describe.each([
-  ["this version", true],
-  ["an older version", false],
-])("a typed name, on a host of %s,", (_, appliesFilter) => {
+describe("a typed name", () => {
   const bench = masterOf({ hosts: [1000, 1000], vms: ["web", "mail"].map((vm) => ({ vm, at: 2 })) });
 
   async function resolve(name: string) {
@@ -159,18 +156,18 @@ describe.each([
     ) => {
       if (service === "quorum-evaluator") return { quorum: { leader: 1 } };
       answers += 1;
-      return ask(bench, appliesFilter ? filter : undefined).own;
+      return ask(bench, filter).own;
     };
     const lines = linesOf(await fetchNamedVms({ request } as unknown as Bus, 1, [name]));
     return { vm: lineOf(lines, name).vm, lines: lines.length, answers };
   }
 
   it("takes one answer if it is exact", async () => {
-    expect(await resolve("web")).toEqual({ vm: "web", lines: appliesFilter ? 1 : 2, answers: 1 });
+    expect(await resolve("web")).toEqual({ vm: "web", lines: 1, answers: 1 });
   });
 
   it("is matched in another case, or gets a suggestion", async () => {
-    expect(await resolve("WEB")).toEqual({ vm: "web", lines: 2, answers: appliesFilter ? 2 : 1 });
+    expect(await resolve("WEB")).toEqual({ vm: "web", lines: 2, answers: 2 });
     await expect(resolve("maill")).rejects.toMatchObject({
       hint: expect.stringContaining("Did you mean mail?"),
     });

@@ -60,7 +60,7 @@ export const ToJournalSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("decision"), decision: DecisionSchema }),
   /** The CLI asks for the decisions that are not on disk yet. */
   z.object({ kind: z.literal("ask") }),
-  /** The CLI adds to the audit trail. The reply is `end`; an older journal closes the connection instead. */
+  /** The CLI adds to the audit trail. The reply is `end`. */
   z.object({
     kind: z.literal("audit"),
     record: z.object({

@@ -27,7 +27,7 @@ export const CONFIG_DECISIONS = {
     weight: "notable",
     rule: "The master replaces the certificate that all hosts share when a node has left the node list or the hosts' keys were rotated, because its key could pose as the console.",
     otherwise:
-      "If a member had an older version or the common key, the certificate would not have been replaced yet.",
+      "If a member had the common key, or could not read its certificate, the certificate would not have been replaced yet.",
   },
   MASTERSHIP_STICKS: {
     weight: "notable",

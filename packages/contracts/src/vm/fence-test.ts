@@ -42,7 +42,6 @@ export const SanSurveySchema = z.object({
       downPaths: z.array(z.string()),
       /** Why the LUN's keys or reservation are not Quorate's to change, or null. */
       foreign: z.string().nullable(),
-      /** A host of an older version sends none. */
       behaviour: LunBehaviourSchema,
     }),
   ),

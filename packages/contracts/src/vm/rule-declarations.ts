@@ -3,8 +3,8 @@
  * `node deploy/checks/generated.ts --write`, and read it with `rulesOf` and `VM_RULE_DEFAULTS` where it takes effect.
  * Its key, validation, flag, API field, console field, row in `vm show`, Ansible option and reference follow (ADR 74).
  *
- * An earlier version ignores a key that it does not know. If that is unsafe, the rule also needs a feature in
- * `features.ts`. The console's page bundles this file, so it imports nothing.
+ * The previous release ignores a key that it does not know. If that is unsafe, the rule must wait for the feature
+ * switch in `features.ts`. The console's page bundles this file, so it imports nothing.
  */
 
 export type VmRuleType =

@@ -44,7 +44,7 @@ const LIBVIRT_USER_RULES = new RegExp(
   "m",
 );
 
-/** Without `libvirtUser` this is the chain that released versions write and recognise. */
+/** Without `libvirtUser` this is the chain that a running host may still have from any release. */
 export function networkChain(libvirtUser: number | null = null): readonly string[] {
   return [
     "chain network {",

@@ -78,7 +78,6 @@ export async function fetchNamedVms(
   others: readonly string[] = [],
 ): Promise<VmKnowledge> {
   const known = await fetchVmKnowledge(bus, nodeId, { vms: [...names, ...others] });
-  if (known.own.filtered === undefined && known.master?.filtered === undefined) return known;
   const found = new Set(linesOf(known).map(({ vm }) => vm));
   return names.every((name) => found.has(name)) ? known : fetchVmKnowledge(bus, nodeId);
 }

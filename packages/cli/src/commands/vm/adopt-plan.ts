@@ -86,10 +86,7 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
       name: found.get(node)?.processor ?? "",
     };
   const others = new Map(
-    [...found].flatMap(([node, { domains: all, processor }]) =>
-      // A host with an older version is no target: with its first managed VM it would cut off its unmanaged ones.
-      node === nodeId || processor === undefined ? [] : [[node, loadOf(all)]],
-    ),
+    [...found].flatMap(([node, { domains: all }]) => (node === nodeId ? [] : [[node, loadOf(all)]])),
   );
   for (const vm of wanted) {
     const domain = domains.get(vm);

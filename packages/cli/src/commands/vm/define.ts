@@ -73,7 +73,7 @@ interface DefinedVm extends DefinitionNotes {
   /** A quorum has stored the definition, but the VM's host has not confirmed it yet. */
   readonly pending?: true;
   readonly changed: boolean;
-  /** Missing if the node runs an earlier version, which stores every definition, or if its answer was lost. */
+  /** Missing if the answer to the first request was lost, because a repeated request finds nothing to change. */
   readonly changes?: readonly DefinitionChange[];
 }
 

@@ -6,7 +6,7 @@ import { STANDARD_INPUT } from "./definition-file.ts";
 
 const STAMP = /<!--\s*quorate: copy of definition ([0-9a-f]{16,32})\s*-->\r?\n?/g;
 
-/** An older host may have stored a stamp with the definition. */
+/** A host with 1.1.0 may have stored a stamp with the definition. */
 export function withStamp(xml: string, id: string): string {
   return `${xml.replaceAll(STAMP, "").trimEnd()}\n<!-- quorate: copy of definition ${id} -->\n`;
 }

@@ -34,7 +34,7 @@ export class ForcedStops {
   }
 }
 
-/** An older master drops the field from the reports that it passes on. */
+/** A master with 1.1.0 drops `forcedOff` from the reports that it passes on. */
 function forcedIn({ own, master }: VmKnowledge): ForcedStop[] {
   return [...own.reports, ...(master?.reports ?? [])].flatMap(({ forcedOff = [] }) => forcedOff);
 }

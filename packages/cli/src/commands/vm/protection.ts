@@ -120,7 +120,7 @@ async function applyOnHost(
     );
     const why = isWanted
       ? `node ${node} could not write it down, or not renew its gates, within ${LIMIT_MS / 1000} s`
-      : "not every host has stored the change; each needs this version of Quorate and a disk that takes writes";
+      : "not every host has stored the change; each must be up and have a disk that takes writes";
     for (const vm of late) failures.set(vm, { why });
     return failures;
   } catch (error) {
@@ -128,7 +128,7 @@ async function applyOnHost(
     const failure =
       isAccepted || isOutcomeUnknown(error)
         ? { why: `node ${node} got the request or may have, and does not answer`, isUnknown: true }
-        : { why: `node ${node} does not answer, or has an older version of Quorate` };
+        : { why: `node ${node} does not answer` };
     return new Map(vms.map((vm) => [vm, failure]));
   }
 }

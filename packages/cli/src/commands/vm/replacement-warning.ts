@@ -39,10 +39,7 @@ async function partsOf(bus: Bus, node: NodeId, vm: string) {
   return (await asked.catch(unanswered))?.parts ?? null;
 }
 
-/**
- * Ignores a failed request: the VM was forgotten, or the node has an older version. A missing warning must not fail the
- * command.
- */
+/** Ignores a failed request, as for a VM that was forgotten, because a missing warning must not fail the command. */
 function unanswered(error: unknown): null {
   if (error instanceof QuorateError) return null;
   throw error;

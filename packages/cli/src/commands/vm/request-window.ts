@@ -1,6 +1,6 @@
 /** A node commits the definitions that wait together, so more requests at a time make it faster. */
 const MOST_AT_ONCE = 64;
-/** An earlier version commits one definition at a time, so a longer queue could time out. */
+/** The node's speed is not known at first, and on a slow one a longer queue could time out. */
 const FIRST_AT_ONCE = 16;
 /** The window at most doubles before a slow answer is seen, and twice this is still within a request's limit. */
 const SLOW_MS = 5000;

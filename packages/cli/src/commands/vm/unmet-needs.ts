@@ -18,7 +18,7 @@ export async function offersFor(bus: Bus, node: NodeId, xml: string): Promise<Of
     const { offers } = await bus.request("failover-actuator", "machine-needs", node, { xml }, NEEDS_LIMIT_MS);
     return offers;
   } catch (error) {
-    // A node of an older version does not know the request.
+    // The command can go on without this check, so a node that does not answer must not fail it.
     if (error instanceof QuorateError) return null;
     throw error;
   }

@@ -77,7 +77,7 @@ export const VM_COMMANDS = {
       /** What worked under plain libvirt but fails when the VM runs as its own Unix user. */
       warnings: z.array(z.string()).optional(),
       recorded: RecordedCommandSchema,
-      /** Empty if nothing was written. Missing in earlier versions, which always write. */
+      /** Empty if nothing was written. */
       changes: z.array(DefinitionChangeSchema).optional(),
     }),
   })),

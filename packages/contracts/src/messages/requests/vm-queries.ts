@@ -24,16 +24,16 @@ const RelocationNotesSchema = z.array(z.object({ vm: VmIdSchema, notes: z.array(
 
 const vmsShape = () => ({
   /**
-   * Set if the request's filter was applied; older versions ignore it. `problems` is then empty, and `watchdog`,
+   * Set if the request has a filter. `problems` is then empty, and `watchdog`,
    * `featuresInUse`, `startGuardGap` and the reports' `processor` are missing. `namesLikeHosts` are the names of all VMs
    * that `readsAsHost`.
    */
   filtered: z.object({ namesLikeHosts: z.array(z.string()) }).optional(),
-  /** Versions that do not compare VMs' needs with hosts' offers omit this. */
+  /** What the hosts lack to start each VM. */
   offers: OfferSummarySchema.optional(),
   /**
-   * Entries of the cluster's records that no host's report reflects. It is missing if the cluster's records are not in
-   * use.
+   * Entries of the cluster's records that no host's report reflects. It is missing until this node has read the
+   * records.
    */
   recorded: z.array(z.object({ node: NodeIdSchema, record: VmRecordSchema, isDone: z.boolean() })).optional(),
   /** This node's own report. It is null until the node has inspected its hypervisor. */

@@ -104,8 +104,7 @@ async function uuidOf(deps: StageDeps, vm: string): Promise<string> {
 
 /**
  * Returns the XML that a new definition replaces, or null if there is none.
- * It is the source of the VM's snapshot overlays, not the record: a record names only snapshots that are local to this
- * host, and none at all once a master of the released version has issued an order from it.
+ * The VM's snapshot overlays are taken from that XML, because a record names only those that are local to a host.
  */
 async function currentDefinition(deps: StageDeps, vm: string): Promise<string | null> {
   const record = knownRecord(deps, vm);
