@@ -106,8 +106,11 @@ describe("the copies of a replicated VM", () => {
     const markers = [first, second].map(({ stateDir }) => join(stateDir, CLEAR_REPLICATION_MARKER));
     for (const marker of markers) writeFileSync(marker, "");
     await untilStage("clear", 0);
+    const inClear = expect.objectContaining({ code: "DISK_ENCRYPTION_FAILED", message: mentioning("1.1.0") });
+    expect((await first.ask()).problems).toContainEqual(inClear);
     for (const marker of markers) rmSync(marker);
     await untilStage("required", 2);
+    expect((await first.ask()).problems).not.toContainEqual(inClear);
     expect(secretsOf(disks[0]).isDisjointFrom(before)).toBe(true);
     for (const host of [first, second]) {
       host.config = { ...host.config, machines: { ...VMS_CONFIG, replicationEncryption: "off" } };

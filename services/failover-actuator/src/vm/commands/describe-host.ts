@@ -24,6 +24,7 @@ export interface HostDeps {
   readonly domains: ProblemSource;
   readonly missingDisks: ProblemSource;
   readonly replicated: { readonly drbdWatch: ProblemSource; readonly encryption: ProblemSource };
+  clearReplicationProblems(): Reason[];
 }
 
 export function describeHost(deps: HostDeps) {
@@ -43,6 +44,7 @@ export function describeHost(deps: HostDeps) {
       ...deps.storage.problems,
       ...deps.replicated.drbdWatch.problems,
       ...deps.replicated.encryption.problems,
+      ...deps.clearReplicationProblems(),
       ...deviceProblems(deps),
     ],
   };

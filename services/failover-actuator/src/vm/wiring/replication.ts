@@ -1,5 +1,6 @@
+import type { Reason } from "@quorate/contracts";
 import type { VmsLoop, VmsSettings } from "@quorate/core-vm";
-import { isClearReplicationAsked } from "../upgrade/clear-replication.ts";
+import { clearReplicationProblems, isClearReplicationAsked } from "../upgrade/clear-replication.ts";
 import { ReplicatedDisks } from "../replication/replicated-disks.ts";
 import { ReplicationUpkeep } from "../replication/upkeep.ts";
 import { StoredResults } from "../verification/stored-results.ts";
@@ -13,6 +14,7 @@ const ENCRYPTION_TIMEOUT_MS = 15_000;
 export interface ReplicationParts {
   readonly replicated: ReplicatedDisks;
   readonly replicationUpkeep: ReplicationUpkeep;
+  readonly clearReplicationProblems: () => Reason[];
 }
 
 export function createReplicationParts(
@@ -51,7 +53,16 @@ export function createReplicationParts(
     logFailure,
     publishEvent: (event) => options.publishEvent(event),
   });
-  return { replicated, replicationUpkeep };
+  return {
+    replicated,
+    replicationUpkeep,
+    clearReplicationProblems: () =>
+      clearReplicationProblems(
+        context.runDir,
+        config().machines,
+        Object.keys(replicated.copies.state.copies).length,
+      ),
+  };
 }
 
 export function startReplication({ replicated, replicationUpkeep }: ReplicationParts): void {
