@@ -46,7 +46,8 @@ export async function buildDeb(plan: Plan, output: string): Promise<Program[]> {
 
 /**
  * Generates the control file. It depends on the libraries that Node links against and the tools that Quorate calls.
- * libvirt is only suggested, because a VM host already has it.
+ * libvirt is only suggested, because a VM host already has it. Without `Host-Keys`, the `quorate upgrade` of 1.1.0
+ * would take the cluster back to the common key.
  */
 function control({ architecture, release, natsServer }: Plan, kilobytes: number): string {
   const bus = natsServer === undefined ? "nats-server, " : "";

@@ -4,24 +4,14 @@ import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "nod
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { cliOutput } from "../../packages/cli/src/index.ts";
-import {
-  LIMITED_TOKENS_FEATURE,
-  MAINTENANCE_FEATURE,
-  ROUTES_FEATURE,
-  VM_FEATURES,
-} from "../../packages/contracts/src/index.ts";
+import { NODE_FEATURES, VM_FEATURES } from "../../packages/contracts/src/index.ts";
 import type { Program } from "./component.ts";
 import { type Contents, layOutContents } from "./contents.ts";
 import { documentationPages } from "./documentation.ts";
 import { manualPages } from "./manual-pages.ts";
 
-export const FEATURES = [
-  "host-keys",
-  ROUTES_FEATURE,
-  MAINTENANCE_FEATURE,
-  LIMITED_TOKENS_FEATURE,
-  ...VM_FEATURES,
-];
+/** The `quorate upgrade` of 1.1.0 refuses a package that lacks a feature which is in use. */
+export const FEATURES = ["host-keys", ...NODE_FEATURES, ...VM_FEATURES];
 
 const INTEGRATION = {
   "firewalld.xml": "usr/lib/firewalld/services/quorate.xml",

@@ -1,16 +1,6 @@
 /** The routes that move with a cluster address, and the kernel's routes and rules that implement them (ADR 61). */
 import { z } from "zod";
 import type { ClusterConfig, ClusterIp } from "./cluster-config.ts";
-import type { FeatureInUse } from "./vm/features.ts";
-
-/** Earlier versions ignore `gateway` and `route`, so as master they would hold the address without its routes. */
-export const ROUTES_FEATURE = "address-routes";
-
-export const ROUTES_IN_USE: FeatureInUse = {
-  feature: ROUTES_FEATURE,
-  message: "A cluster address has a gateway or a route.",
-  remedy: "Remove `gateway` and `route` from cluster_ip, and apply the file: quorate config apply FILE",
-};
 
 /** One `gateway` or `route` of the configuration. */
 export const ClusterRouteSchema = z.object({

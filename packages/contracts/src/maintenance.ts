@@ -2,15 +2,8 @@
 import { z } from "zod";
 import { NodeIdSchema } from "./cluster-config.ts";
 import { IssuerSchema } from "./messages/issuer.ts";
-import type { FeatureInUse } from "./vm/features.ts";
 
 export const MAINTENANCE_KEY = "maintenance";
-export const MAINTENANCE_FEATURE = "maintenance-runs";
-export const MAINTENANCE_IN_USE: FeatureInUse = {
-  feature: MAINTENANCE_FEATURE,
-  message: "A rolling reboot or a shutdown is in progress.",
-  remedy: "Wait for its end, or cancel the reboot: quorate node reboot --cancel",
-};
 
 /** For this long `status` shows a rolling reboot that has ended, and `--all` continues one that was not completed. */
 export const RECENT_RUN_MS = 86_400_000;

@@ -57,4 +57,3 @@ export type { Timing } from "./timing.ts";
 export { outlivesRestart, timingOf } from "./timing.ts";
 export { bareWord } from "./values/pasted-text.ts";
 export { asSentence, durationText, valueForFile } from "./values/typed-value.ts";
-export { limitedTokenNames } from "./token-sections.ts";

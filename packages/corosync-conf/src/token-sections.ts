@@ -1,11 +1,7 @@
 import { type ConsoleToken, isLimitedToken } from "@quorate/contracts";
-import { type ConfSection, lastKey, sectionsNamed } from "./syntax/document.ts";
-import { parseDocument } from "./syntax/parser.ts";
+import type { ConfSection } from "./syntax/document.ts";
 
-/**
- * In a section `token`, an earlier version would ignore an expiry, and refuse the whole file for an unknown role. It
- * skips an unknown section with a warning.
- */
+/** 1.1.0 reads an expiry and the role `vm-operator` only in a section of this name. */
 export function tokenSectionName(token: ConsoleToken): string {
   return isLimitedToken(token) ? "limited_token" : "token";
 }
@@ -15,12 +11,4 @@ export function tokenSections({ entries }: ConfSection): ConfSection[] {
   return entries
     .filter((entry) => entry.kind === "section")
     .filter(({ name }) => name === "token" || name === "limited_token");
-}
-
-/** This needs no valid configuration, so it also works on a computer that cannot resolve the hosts' names. */
-export function limitedTokenNames(text: string): string[] {
-  const parsed = parseDocument(text, "running.conf");
-  return (parsed.ok ? sectionsNamed(parsed.document.root, "console") : [])
-    .flatMap((section) => sectionsNamed(section, "limited_token"))
-    .map((token) => lastKey(token, "name")?.value ?? "");
 }

@@ -8,7 +8,7 @@ export {
   readKeysScript,
   recoverScript,
   rekeyScript,
-  rotateKeysScript,
+  ROTATE_KEYS_SCRIPT,
   START_SCRIPT,
   STOP_SCRIPT,
 } from "./plan/scripts/node-change.ts";

@@ -63,9 +63,7 @@ export function stockHost(number: number): HostFacts {
     units: { quorate: { ...UNIT, isThere: false }, vmmgr: UNIT },
     freeKb: { "/usr": 10_000_000, "/var/tmp": 10_000_000, "/etc": 10_000_000, "/var/lib": 10_000_000 },
     version: null,
-    isPackaged: false,
-    packages: { before: null, next: null, folder: null },
-    couldGoBackWithKeys: true,
+    packages: { before: null, next: null },
     featuresBefore: [],
     oldPrograms: [],
     machines: [],
@@ -143,7 +141,6 @@ export function runningHosts(names: readonly string[] = ["a", "b", "c"]): Map<st
       const running: HostFacts = {
         ...facts,
         version: "1.1.0",
-        isPackaged: true,
         keys: "keys",
         clusterMark: "mark",
         hostKeys: [{ node, key: keyOf(host) }],

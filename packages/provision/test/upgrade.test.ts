@@ -84,7 +84,7 @@ describe("an upgrade of all hosts", () => {
             const host = world.get(name) ?? new Host();
             const { version, runs, before, next } = host;
             const oldPrograms = runs === version ? [] : ["journal"];
-            return { version, packages: { before, next, folder: null }, oldPrograms };
+            return { version, packages: { before, next }, oldPrograms };
           });
         const changing = () => [...world.values()].filter(({ version, runs }) => version !== runs).length;
         const type = (isBack: boolean, acts: number) => {

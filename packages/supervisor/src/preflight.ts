@@ -113,8 +113,7 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
     );
   }
   for (const service of SERVICES) {
-    // The journal of release 7f31c106 listens on the health ports of all services.
-    if (running.has(service) || running.has("journal") || options.healthBase === 0) continue;
+    if (running.has(service) || options.healthBase === 0) continue;
     const port = healthPortOf(service, options.healthBase);
     // A service works without its health port, so this must not keep a rebooted host from rejoining.
     await attempt(() => refuseTaken("127.0.0.1", port, `${service}'s health port`, "--health-base"), true);

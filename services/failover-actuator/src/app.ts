@@ -1,11 +1,4 @@
-import {
-  MAINTENANCE_FEATURE,
-  QuorateError,
-  LIMITED_TOKENS_FEATURE,
-  ROUTES_FEATURE,
-  type Reason,
-  type ReportMessage,
-} from "@quorate/contracts";
+import { QuorateError, NODE_FEATURES, type Reason, type ReportMessage } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { hostConfig } from "@quorate/corosync-conf";
 import { type FailoverEvent, warmUpTakeOvers } from "@quorate/core-failover";
@@ -176,7 +169,7 @@ export async function startFailoverActuator(
     if (report !== null)
       return {
         report: complete(report),
-        features: [ROUTES_FEATURE, MAINTENANCE_FEATURE, LIMITED_TOKENS_FEATURE],
+        features: NODE_FEATURES,
       };
     throw new QuorateError(
       "REQUEST_TIMEOUT",

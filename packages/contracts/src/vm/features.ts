@@ -35,6 +35,9 @@ export const VM_FEATURES = [
   SAFE_DEFAULTS,
 ] as const;
 
+/** The names that do not depend on VM management. Unless a host and a package announce them, 1.1.0 refuses what they name. */
+export const NODE_FEATURES = ["address-routes", "maintenance-runs", "limited-tokens"];
+
 export const FeatureInUseSchema = z.object({
   /** A string, because a later version may name features that this one does not know. */
   feature: z.string(),

@@ -41,6 +41,8 @@ export async function readInterfaces(product: ProductLab, id: number): Promise<R
   const commands = Object.values(JSON_COMMANDS).map((command) => `quorate ${command} --json`);
   const ports = Object.values(HEALTH_PORTS).map((port) => `curl -fsS --max-time 10 http://127.0.0.1:${port}`);
   const routes = ports.flatMap((curl) => ["livez", "readyz", "version"].map((path) => `${curl}/${path}`));
+  // The package's preinst reads this one.
+  routes.push(`curl -fsS --max-time 20 http://127.0.0.1:${HEALTH_PORTS.journal}/api/v1/versions`);
   const metrics = [...ports.map((curl) => `${curl}/metrics`), "quorate metrics"];
   // A new process may still be waiting for its port.
   await expect.poll(() => run(routes.join(" && ")), { timeout: LIMIT_MS }).toBeTruthy();

@@ -14,7 +14,6 @@ export const selfTest = read("self-test.sh");
 export const saveNotifyFile = read("save-notify-file.sh");
 
 export const common = {
-  directoryInstall: read("common/directory-install.sh"),
   environment: read("common/environment.sh"),
   fail: read("common/fail.sh"),
   keysDigest: read("common/keys-digest.sh"),

@@ -41,22 +41,10 @@ part units
 # shellcheck disable=SC2086 # The list is split into one argument for each unit.
 systemctl show -p Id,LoadState,ActiveState,UnitFileState $units
 part room; df -k --output=avail,file /usr /etc /var/lib /var/tmp
-part version
-installed=$(package state)
-case $installed in
-  "installed "*) echo "${installed#* }" ;;
-  "" | "not-installed "* | "config-files "*) directory_version ;;
-esac
-part is-packaged; [ "${installed#installed }" = "$installed" ] || echo yes
+part version; package state | sed -n 's/^installed //p'
 part package-before; package field "$package_cache/before.$format" Version
 part package-next; package field "$package_cache/next.$format" Version
-part keys-before; package field "$package_cache/before.$format" Host-Keys
 part features-before; package field "$package_cache/before.$format" Features
-part directory-before
-case $installed in
-  "" | "not-installed "* | "config-files "*) ;;
-  *) ran_from_directory && directory_version ;;
-esac
 part old-programs; outdated_processes
 part machines
 # shellcheck disable=SC2012 # The output has one VM name per line in any case.

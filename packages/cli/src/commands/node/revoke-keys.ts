@@ -5,7 +5,7 @@ import {
   type ChangePlan,
   type HostSet,
   type HostShell,
-  rotateKeysScript,
+  ROTATE_KEYS_SCRIPT,
   scriptError,
 } from "@quorate/provision";
 import { z } from "zod";
@@ -54,7 +54,7 @@ export async function revokeKeys(
   if (cluster !== null && actor !== null && !haveOwnKeys(cluster.config.nodes)) {
     progress("Giving each host its own key…");
     const shell = set.shell(actor.host);
-    const reply = await shell.run(rotateKeysScript({}));
+    const reply = await shell.run(ROTATE_KEYS_SCRIPT);
     if (reply.code !== 0) {
       const { message } = scriptError(actor.host, "give each host its own key", reply);
       const text = `The old keys of the node are still valid. ${message}\n  Then: quorate keys rotate`;

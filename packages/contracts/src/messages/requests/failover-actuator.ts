@@ -13,7 +13,7 @@ export const ACTUATOR_REQUESTS = {
     request: z.object({}),
     answer: answer({
       report: ReportMessageSchema,
-      /** The features of this version that do not depend on VM management. Released versions name none. */
+      /** `NODE_FEATURES`. Only the commands of 1.1.0 read this. */
       features: z.array(z.string()).optional(),
     }),
   })),

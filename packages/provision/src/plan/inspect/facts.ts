@@ -110,18 +110,11 @@ export interface HostFacts {
   units: Record<string, Unit>;
   /** The free space in kilobytes, by directory. */
   freeKb: Record<string, number>;
-  /** The installed Quorate version, or null if there is none. */
+  /** The version of Quorate's package, or null if that is not fully installed. */
   version: string | null;
-  /** Whether Quorate was installed from its package rather than copied as a directory. */
-  isPackaged: boolean;
-  /**
-   * The versions of the previous and the next package that an upgrade has stored on the host, and of the directory that
-   * the host ran from before it had a package.
-   */
-  packages: Record<"before" | "next" | "folder", string | null>;
-  /** Whether the previous package supports per-host keys. */
-  couldGoBackWithKeys: boolean;
-  /** The features of the saved package; a version that ran from a directory has none. */
+  /** The versions of the previous and the next package that an upgrade has stored on the host. */
+  packages: Record<"before" | "next", string | null>;
+  /** The features of the previous package. */
   featuresBefore: string[];
   /** The node's processes that still run a binary other than the installed one. */
   oldPrograms: string[];

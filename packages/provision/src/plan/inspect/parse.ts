@@ -4,13 +4,9 @@ import {
   EvaluatorStateSchema,
   familyOf,
   FeatureInUseSchema,
-  limitedTokenInUse,
-  MAINTENANCE_IN_USE,
-  ROUTES_IN_USE,
   FencingNoteSchema,
 } from "@quorate/contracts";
 import { revisionText } from "@quorate/contracts/revision-text";
-import { limitedTokenNames } from "@quorate/corosync-conf";
 import { z } from "zod";
 import type { ClusterStatus, HostFacts, Listener, NodeState, Unit, NodeFaults } from "./facts.ts";
 import { InterfacesSchema, readInterfaces } from "./interfaces.ts";
@@ -32,8 +28,7 @@ const StatusSchema = z.object({
   node: z.object({ id: z.number() }),
   leader: z.number().nullable(),
   view: z.object({ members: z.array(z.number()) }).nullable(),
-  clusterIp: z.object({ state: z.string(), gate: z.string(), routes: z.array(z.unknown()).optional() }),
-  maintenance: z.object({ state: z.string() }).optional(),
+  clusterIp: z.object({ state: z.string(), gate: z.string() }),
   service: z.object({ state: z.string() }),
   peers: z.array(z.object({ config: ConfigRefSchema.nullable() })).optional(),
   machines: z
@@ -104,13 +99,10 @@ export function readInspection(output: string, mark: string, nowMs: number): Hos
         .map((match) => [match?.[2] ?? "", Number(match?.[1])]),
     ),
     version: /^\d+\.\d+\S*$/.test(part("version")) ? part("version") : null,
-    isPackaged: part("is-packaged") === "yes",
     packages: {
       before: part("package-before") || null,
       next: part("package-next") || null,
-      folder: part("directory-before") || null,
     },
-    couldGoBackWithKeys: part("keys-before") === "yes",
     featuresBefore: part("features-before").match(/\S+/g) ?? [],
     oldPrograms: nonEmptyLines(part("old-programs")),
     machines: nonEmptyLines(part("machines")),
@@ -135,7 +127,7 @@ export function readInspection(output: string, mark: string, nowMs: number): Hos
     hostsFile: decoded(part("hosts-file")) ?? "",
     sshNames: readSshNames(part("ssh-names")),
     claim: /\blladdr (\S+)/.exec(part("claim"))?.[1] ?? null,
-    status: readStatus(part("status"), document),
+    status: readStatus(part("status")),
   };
 }
 
@@ -163,7 +155,7 @@ function withoutDigestLine(text: string): string {
   return text.slice(text.indexOf("\n") + 1);
 }
 
-function readStatus(text: string, document: string | null): ClusterStatus | null {
+function readStatus(text: string): ClusterStatus | null {
   const status = readJson(StatusSchema, text);
   if (status === null) return null;
   return {
@@ -175,12 +167,7 @@ function readStatus(text: string, document: string | null): ClusterStatus | null
     holdsAddress: status.clusterIp.state === "present" && status.clusterIp.gate === "open",
     service: status.service.state,
     heard: (status.peers ?? []).flatMap(({ config }) => config ?? []),
-    featuresInUse: [
-      ...(status.machines?.featuresInUse ?? []),
-      ...(status.clusterIp.routes === undefined ? [] : [ROUTES_IN_USE]),
-      ...(status.maintenance?.state === "running" ? [MAINTENANCE_IN_USE] : []),
-      ...limitedTokenNames(document ?? "").map(limitedTokenInUse),
-    ],
+    featuresInUse: status.machines?.featuresInUse ?? [],
     fencingNotes: status.machines?.fencingNotes ?? [],
     ...faultsOf(
       status.degraded,

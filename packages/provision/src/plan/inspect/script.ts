@@ -29,7 +29,6 @@ export function inspectionScript(
   return shellScript(
     [
       common.outdatedProcesses,
-      common.directoryInstall,
       common.keysDigest,
       packages.manager,
       ...(retestsHook === true ? [retestHook] : []),

@@ -30,17 +30,8 @@ export function acceptKeyScript({ node, key }: { node: NodeId; key: string }): s
   return lockedScript([nodeChange.acceptKey], { node, key });
 }
 
-/** Runs `quorate keys rotate` on a host of the cluster. Each host gets a new key, or goes back to the common one. */
-export function rotateKeysScript({
-  common: isCommon = false,
-  without = [],
-}: {
-  common?: boolean;
-  without?: readonly NodeId[];
-}): string {
-  const options = [...(isCommon ? ["--common"] : []), ...without.flatMap((node) => ["--without", node])];
-  return lockedScript([nodeChange.rotateKeys], {}, options);
-}
+/** Runs `quorate keys rotate` on a host of the cluster, which gives each host a new key. */
+export const ROTATE_KEYS_SCRIPT = lockedScript([nodeChange.rotateKeys]);
 
 /** Stops the node. Its VMs are moved away first, and a master hands over. */
 export const STOP_SCRIPT = lockedScript([nodeChange.stop]);

@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # The interface to the host's package manager. `format` is also the suffix of its files.
 #   package state               prints "installed VERSION", another state of dpkg, or nothing
-#   package field FILE NAME     prints Version, Features or Host-Keys
+#   package field FILE NAME     prints Version or Features
 #   package is_whole FILE
 #   package install FILE        also installs an older version
 #   package save                writes the installed package to ./before.new

@@ -8,7 +8,6 @@ rpm_field() {
   case $2 in
     Version) rpm --query --package --queryformat '%{VERSION}' "$1" ;;
     Features) rpm --query --package --provides "$1" | sed -n 's/^quorate(feature-\(.*\))$/\1/p' ;;
-    Host-Keys) echo yes ;;
   esac
 }
 
