@@ -36,7 +36,7 @@ const USAGE = `npm run bench:scale -- [options]
   --follow               sets libvirt_tools to follow
   --storages 4           storage endpoints
   --token 1000           totem.token
-  --release COMMIT       runs a released version: ${RELEASES.join(", ")}
+  --release VERSION      runs a release: ${RELEASES.join(", ")}
   --windows 4            how often each figure is taken
   --seconds 5            the length of a window
   --warm-up 10           seconds between the start of the last VM and the first window
