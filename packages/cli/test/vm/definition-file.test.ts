@@ -64,6 +64,8 @@ describe("a definition file", () => {
     const file = join(directory, "web1.xml");
     writeFileSync(file, '\n<?xml version="1.0" encoding="UTF-8"?>\n<domain/>\n');
     expect(readDefinitionFile(file)).toBe("\n\n<domain/>\n");
+    writeFileSync(file, '\r\n<?xml version="1.0" encoding="ISO-8859-1"?><title>f\u00fcr</title>', "latin1");
+    expect(readDefinitionFile(file)).toBe("\r\n<title>f\u00fcr</title>");
   });
 
   it("is decoded by its byte order mark, or by its declared encoding", () => {

@@ -49,10 +49,13 @@ const DECLARED_ENCODING = /^(<\?xml[^>]*?)\s+encoding\s*=\s*["'][\w.:-]+["']/;
  * numbers.
  */
 const LATE_DECLARATION = /^(\s+)<\?xml[^>]*\?>/;
+const WHITESPACE = Buffer.from(" \t\r\n");
 
 /** Invalid bytes are an error and are never replaced, because they may be in a disk's path or a password. */
 function decoded(file: string, bytes: Uint8Array): string {
-  const encoding = sniffEncoding(bytes, { xml: true });
+  // The library finds a declaration only at the very start.
+  const start = bytes.findIndex((byte) => !WHITESPACE.includes(byte));
+  const encoding = sniffEncoding(bytes.subarray(start), { xml: true });
   let text: string;
   try {
     text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
