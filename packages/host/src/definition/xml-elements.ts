@@ -26,6 +26,16 @@ export function readFirstChildren(xml: string, root: string, ...before: readonly
   return readXml(ends.length === 0 ? xml : `${xml.slice(0, Math.min(...ends))}</${root}>`);
 }
 
+/**
+ * Like `readXml`, but omits the metadata of a domain that libvirt has printed. Other programs may store megabytes there,
+ * and parsing those would delay the gate renewals of the same process.
+ */
+export function readWithoutMetadata(xml: string): Element | null {
+  const endTag = "\n  </metadata>";
+  const [start, end] = [xml.indexOf("\n  <metadata"), xml.lastIndexOf(endTag)];
+  return readXml(start === -1 || end < start ? xml : xml.slice(0, start) + xml.slice(end + endTag.length));
+}
+
 /** Whether an attribute may have this value. If not, the caller need not parse, which takes a millisecond per VM. */
 export function mayHaveValue(xml: string, value: string): boolean {
   return xml.includes(`'${value}'`) || xml.includes(`"${value}"`);

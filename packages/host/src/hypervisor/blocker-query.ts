@@ -2,8 +2,8 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { z } from "zod";
 import { libvirtBlockers } from "../definition/migration-blockers.ts";
-import { uuidOf } from "../definition/identity.ts";
 import { attribute, descendant, devicesOf, parseLibvirtXml } from "../definition/xml-elements.ts";
+import { identityOf } from "./domain-xml.ts";
 import type { LiveVm, MigrationBlockers } from "./hypervisor.ts";
 
 const SEPARATOR = "@@quorate@@";
@@ -19,7 +19,7 @@ export async function queryBlockers(
   vms: readonly LiveVm[],
 ): Promise<Map<string, MigrationBlockers>> {
   const commands = vms.map(
-    ({ xml }) => `qemu-monitor-command ${uuidOf(xml)} '${QUERY}'; echo ${SEPARATOR}; `,
+    ({ xml }) => `qemu-monitor-command ${identityOf(xml).uuid} '${QUERY}'; echo ${SEPARATOR}; `,
   );
   // virsh takes its exit code from the last command, which fails only if libvirtd does not answer.
   const parts = (await run(`${commands.join("")}version`)).split(SEPARATOR);

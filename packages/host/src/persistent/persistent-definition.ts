@@ -8,7 +8,7 @@ import { readUuid } from "../definition/read-definition.ts";
 import { hostImagesOf } from "../definition/read-disks.ts";
 import { disksOf } from "../definition/running-disks.ts";
 import { isVmLink, isVmUser, vmNumber, vmUser } from "../definition/vm-number.ts";
-import { attribute, devicesOf, readXml, textAt } from "../definition/xml-elements.ts";
+import { attribute, devicesOf, readWithoutMetadata, textAt } from "../definition/xml-elements.ts";
 import { restoreBootFiles, withBootFileCopies } from "../hypervisor/boot-files.ts";
 import { restoreDisks, unmarkDisks } from "../storage/kinds.ts";
 
@@ -22,7 +22,7 @@ export function persistentDefinition(stored: string): string {
 
 /** Whether the domain has the user that Quorate derives from its UUID. A clone has another UUID, and so does not. */
 export function hasOwnUser(xml: string): boolean {
-  const domain = readXml(xml);
+  const domain = readWithoutMetadata(xml);
   if (domain === null) return false;
   const user = vmUser(vmNumber(textAt(domain, "uuid")));
   return textAt(userLabelOf(domain), "label").startsWith(`+${user}:`);

@@ -38,6 +38,8 @@ export interface UnreadableDefinition {
   readonly xml: string;
   readonly parsed: null;
   readonly problem: QuorateError;
+  /** It is kept, because every poll of libvirt asks for it, and the XML may be unreadable for its size. */
+  readonly uuid: string | null;
 }
 
 /** A definition that is on disk for a command which may still be refused. */
@@ -94,7 +96,7 @@ export class Definitions {
   /** Does not wait for a definition that is not in memory, but fetches it for a later call. */
   uuidOf(digest: string, askFirst: readonly NodeId[]): string | null {
     if (!this.#known.has(digest)) void this.find(digest, askFirst).catch(() => null);
-    return this.#known.get(digest)?.parsed.uuid ?? uuidOf(this.#unreadable.get(digest)?.xml ?? "");
+    return this.#known.get(digest)?.parsed.uuid ?? this.#unreadable.get(digest)?.uuid ?? null;
   }
 
   /**
@@ -205,7 +207,7 @@ export class Definitions {
 
   #noteUnreadable(digest: string, xml: string, problem: unknown): UnreadableDefinition {
     if (!isBroken(problem)) throw problem;
-    const found = { digest, xml, parsed: null, problem };
+    const found = { digest, xml, parsed: null, problem, uuid: uuidOf(xml) };
     this.#unreadable.set(digest, found);
     return found;
   }
