@@ -15,6 +15,7 @@ export * from "./messages/reason.ts";
 export * from "./reasons/problems.ts";
 export * from "./reasons/rules.ts";
 export * from "./errors/errors.ts";
+export * from "./errors/sentences.ts";
 export * from "./errors/stopped-at.ts";
 export * from "./evaluator-state.ts";
 export * from "./events/registry.ts";

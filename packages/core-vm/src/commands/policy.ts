@@ -2,6 +2,7 @@
 import {
   isSameJson,
   type NodeId,
+  NOTHING_CHANGED,
   type PolicyChange,
   QuorateError,
   quotedForShell,
@@ -99,7 +100,7 @@ function refuseHostsWithoutDisks({ vm, diskHosts }: VmStatus, hosts: readonly No
   if (diskHosts.length === 0 || diskHosts.some((node) => hosts.includes(node))) return;
   throw new QuorateError(
     "UNSAFE",
-    `The disks of ${vm} are only on node ${diskHosts.join(" and node ")}, so it could start on none of these hosts. Nothing was changed.`,
+    `The disks of ${vm} are only on node ${diskHosts.join(" and node ")}, so it could start on none of these hosts. ${NOTHING_CHANGED}`,
     "Add a host that has its disks to --hosts.",
   );
 }

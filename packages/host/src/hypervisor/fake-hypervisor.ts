@@ -1,4 +1,4 @@
-import { type ListedDomain, type MigrationProgress, QuorateError } from "@quorate/contracts";
+import { type ListedDomain, type MigrationProgress, QuorateError, RETRY_HINTS } from "@quorate/contracts";
 import { uuidOf } from "../definition/identity.ts";
 import { parseDomain } from "../definition/parse-domain.ts";
 import { isStartedOutside, prepareDefinition } from "../definition/prepare-definition.ts";
@@ -355,7 +355,7 @@ class FakeHypervisor implements Hypervisor {
 
   #assertAvailable(): void {
     if (!this.#vms.isDown && !this.#vms.isAbsent) return;
-    throw new QuorateError("HYPERVISOR_DOWN", "Libvirt does not answer.", "It is tried again automatically.");
+    throw new QuorateError("HYPERVISOR_DOWN", "Libvirt does not answer.", RETRY_HINTS.sameHost);
   }
 
   async #claimed(name: string): Promise<Guest | undefined> {

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/contracts";
+import { QuorateError, RETRY_HINTS } from "@quorate/contracts";
 import { coalesced } from "@quorate/contracts/jobs";
 import type { HostContext } from "../tools/host-context.ts";
 import { Claims } from "./claims.ts";
@@ -65,6 +65,6 @@ export function noDomain(name: string): QuorateError {
   return new QuorateError(
     "MACHINE_UNKNOWN",
     `Libvirt has no running domain ${name}.`,
-    "Its state is checked again automatically.",
+    RETRY_HINTS.stateCheck,
   );
 }

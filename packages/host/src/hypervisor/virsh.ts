@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/contracts";
+import { QuorateError, RETRY_HINTS } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { denialHint, installHint, libvirtDaemon } from "../tools/distribution.ts";
 import { runTool, toolFailed, ToolTimeout } from "../tools/run-tool.ts";
@@ -21,7 +21,7 @@ const knownErrors = (
   [
     /failed to connect to the hypervisor|Failed to connect socket|Cannot recv data|End of file while reading|client socket is closed|Connection reset by peer.*libvirt/i,
     "HYPERVISOR_DOWN",
-    `Check ${daemon} with \`virsh list\` on this host. It is tried again automatically.`,
+    `Check ${daemon} with \`virsh list\` on this host. ${RETRY_HINTS.sameHost}`,
   ],
   [
     /swtpm.*Permission denied/i,
@@ -76,7 +76,7 @@ const knownErrors = (
   [
     /cannot allocate memory|cannot set up guest memory|out of memory/i,
     "NO_MEMORY",
-    "Free some memory, or move a VM away. Another host is tried automatically.",
+    `Free some memory, or move a VM away. ${RETRY_HINTS.otherHost}`,
   ],
   [
     /XML error|XML document failed to validate|\(domain_definition\)|unsupported configuration|does not support|no .*interface.* with matching|Cannot get interface/i,
@@ -154,7 +154,7 @@ export function unanswered(what: string, timeoutMs: number, cause?: unknown): Qu
   return new QuorateError(
     "HYPERVISOR_DOWN",
     `Libvirt did not answer "${what}" within ${timeoutMs} ms.`,
-    `${what === "create" ? `${STORAGE_HANGS} Or ` : ""}${libvirtDaemon()} may hang: try \`virsh list\` on this host. It is tried again automatically.`,
+    `${what === "create" ? `${STORAGE_HANGS} Or ` : ""}${libvirtDaemon()} may hang: try \`virsh list\` on this host. ${RETRY_HINTS.sameHost}`,
     { cause },
   );
 }

@@ -3,6 +3,7 @@ import {
   type ErrorCode,
   type NodeId,
   QuorateError,
+  RETRY_HINTS,
   runningDefinition,
   VmIdSchema,
   type VmRecord,
@@ -316,7 +317,7 @@ async function renew(step: VmStep & { kind: "renew-gates" }, deps: VmDeps): Prom
   if (renewal.refusal === "extended") return { kind: "done" };
   if (renewal.refusal === "not-loaded" || renewal.refusal === "tool-failed") ruleset.invalidate();
   const message = `The network and storage of the VMs here could not be kept open: ${renewal.message}`;
-  return failed("TOOL_FAILED", message, "It is tried again automatically.");
+  return failed("TOOL_FAILED", message, RETRY_HINTS.sameHost);
 }
 
 async function start(

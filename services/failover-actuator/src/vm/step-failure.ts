@@ -1,4 +1,4 @@
-import { type NodeId, QuorateError } from "@quorate/contracts";
+import { type NodeId, QuorateError, RETRY_HINTS } from "@quorate/contracts";
 
 /** Converts whatever a step has thrown into its outcome for the core. */
 export function stepFailure(error: unknown) {
@@ -8,20 +8,19 @@ export function stepFailure(error: unknown) {
       : new QuorateError(
           "TOOL_FAILED",
           error instanceof Error ? error.message : String(error),
-          "See `quorate log failover-actuator`. It is tried again automatically.",
+          `See \`quorate log failover-actuator\`. ${RETRY_HINTS.sameHost}`,
         );
   return { kind: "failed", error: { code, message, hint } } as const;
 }
 
-/** The errors of libvirt and of the drivers say this, because most steps are repeated until they succeed. */
-const PROMISED_RETRY =
-  /\b(It is tried again|Another host is tried|Its state is checked again) automatically\./;
+const MOVE_RETRY = "A drain tries again automatically, but quorate vm move does not.";
 
 /** Like `stepFailure`, for either end of a live migration. Such a step is not repeated, and its hint is read on any host. */
 export function moveFailure(error: unknown, node: NodeId) {
   const failure = stepFailure(error);
-  const hint = failure.error.hint
-    .replaceAll("on this host", `on node ${node}`)
-    .replace(PROMISED_RETRY, "A drain tries again automatically, but quorate vm move does not.");
+  // The errors of libvirt and of the drivers promise a retry, because most steps are repeated until they succeed.
+  const hint = Object.values(RETRY_HINTS)
+    .reduce((text, promise) => text.replace(promise, MOVE_RETRY), failure.error.hint)
+    .replaceAll("on this host", `on node ${node}`);
   return { ...failure, error: { ...failure.error, hint } };
 }

@@ -1,5 +1,5 @@
 /** `vm policy` writes to two stores. It changes both or neither, or says what it knows. */
-import { QuorateError } from "@quorate/contracts";
+import { NOTHING_CHANGED, QuorateError } from "@quorate/contracts";
 import { revisionDigest, setVmRules } from "@quorate/corosync-conf";
 import type { Bus } from "@quorate/runtime";
 import { CLUSTER_CONF, mentioning } from "@quorate/testing";
@@ -21,7 +21,7 @@ let beforeRecord: () => void;
 function behave(store: keyof typeof behaviours, commit: () => void): void {
   const behaviour = behaviours[store].shift() ?? "commits";
   if (behaviour === "refuses")
-    throw new QuorateError("UNSAFE", `The ${store} refuses. Nothing was changed.`, "");
+    throw new QuorateError("UNSAFE", `The ${store} refuses. ${NOTHING_CHANGED}`, "");
   if (behaviour === "electing") throw new QuorateError("NOT_MASTER", "There is no master.", "");
   if (behaviour !== "silent") commit();
   if (behaviour !== "commits")
@@ -106,7 +106,7 @@ it.each<[string, Behaviour[], Behaviour[], string, boolean]>([
 ])("says: %s, and finishes when it is repeated", async (words, config, record, code, areRulesChanged) => {
   const error = await policy(config, record);
   expect(error).toMatchObject({ code, message: mentioning(words) });
-  expect(String(error)).not.toContain("Nothing was changed");
+  expect(String(error)).not.toContain(NOTHING_CHANGED);
   expect([hasNewRules(), prio]).toEqual([areRulesChanged, null]);
   expect(await policy([], [])).not.toBeInstanceOf(Error);
   expect([hasNewRules(), prio]).toEqual([true, 7]);

@@ -1,10 +1,10 @@
-import { QuorateError } from "@quorate/contracts";
+import { QuorateError, RETRY_HINTS } from "@quorate/contracts";
 import { expect, it } from "vitest";
 import { moveFailure } from "../../src/vm/step-failure.ts";
 
 it.each([
-  new QuorateError("HYPERVISOR_DOWN", "Libvirt is gone.", "Check libvirtd. It is tried again automatically."),
-  new QuorateError("NO_MEMORY", "No memory.", "Free some. Another host is tried automatically."),
+  new QuorateError("HYPERVISOR_DOWN", "Libvirt is gone.", `Check libvirtd. ${RETRY_HINTS.sameHost}`),
+  new QuorateError("NO_MEMORY", "No memory.", `Free some. ${RETRY_HINTS.otherHost}`),
   new Error("unexpected"),
 ])("a move that fails with %s is not said to be repeated", (error) => {
   const { hint } = moveFailure(error, 2).error;

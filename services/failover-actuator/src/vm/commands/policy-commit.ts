@@ -1,5 +1,11 @@
 /** Commits a VM's rules to the configuration and its policies to its record: both, or neither (ADR 74). */
-import { isOutcomeUnknown, type Issuer, QuorateError, quotedForShell } from "@quorate/contracts";
+import {
+  isOutcomeUnknown,
+  type Issuer,
+  NOTHING_CHANGED,
+  QuorateError,
+  quotedForShell,
+} from "@quorate/contracts";
 import { type ConfDocument, setVmRules, vmRuleTexts } from "@quorate/corosync-conf";
 import type { RulesEdit } from "@quorate/queries";
 import { type Bus, repeatIfUnanswered, retryTransient } from "@quorate/runtime";
@@ -100,7 +106,7 @@ async function takeBack(
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     // The refusal may say that nothing was changed, which holds only for the record.
-    const why = refusal.message.replace(/ ?Nothing was changed\./, "");
+    const why = refusal.message.replace(` ${NOTHING_CHANGED}`, "");
     const half =
       `The rules of ${vm} were changed, but ${POLICIES} were refused (${refusal.code}). ${why}`.trimEnd();
     return isOutcomeUnknown(error)

@@ -2,6 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import {
   type DesiredVm,
   type NodeId,
+  NOTHING_CHANGED,
   QuorateError,
   type ReceivedReason,
   type VmId,
@@ -104,7 +105,7 @@ export async function recordWrites<Writes extends readonly DesiredWrite[]>(
   }
   throw new QuorateError(
     "MACHINE_BUSY",
-    "Other commands for VMs kept coming first. Nothing was changed.",
+    `Other commands for VMs kept coming first. ${NOTHING_CHANGED}`,
     "Try again.",
   );
 }

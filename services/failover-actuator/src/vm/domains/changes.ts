@@ -1,5 +1,12 @@
 /** Carries out the changes of persistent domains that the core orders. */
-import { assertNever, type DomainBaseline, type Issuer, type NodeId, QuorateError } from "@quorate/contracts";
+import {
+  assertNever,
+  type DomainBaseline,
+  type Issuer,
+  type NodeId,
+  QuorateError,
+  RETRY_HINTS,
+} from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import {
   type ChangeStep,
@@ -189,7 +196,7 @@ async function define(
   const written = withErrorDefaults(persistentDefinition(deps.storage.host.withBackingImages({ vm, xml })));
   // libvirt 11.3 crashes if a definition replaces the one whose disks a snapshot is changing.
   if (step.seen !== null && (await reader.liveXml(vm)) !== undefined && (await persistent.hasJob(uuid)))
-    throw new QuorateError("MACHINE_BUSY", `libvirt is busy with ${vm}.`, "It is tried again automatically.");
+    throw new QuorateError("MACHINE_BUSY", `libvirt is busy with ${vm}.`, RETRY_HINTS.sameHost);
   if (step.seen !== null && !(await reader.hasDefinition(uuid, step.seen))) return OUTDATED;
   const baseline = baselines.of(step);
   await baselines.update(step, { xml: null });

@@ -1,13 +1,14 @@
 import {
   type DesiredVm,
   type LeaseGrace,
-  vmSubject,
   type NodeId,
+  NOTHING_CHANGED,
   nullIfExpected,
   QuorateError,
   RecordsNoticeSchema,
   type Replication,
   type VmId,
+  vmSubject,
 } from "@quorate/contracts";
 import { poll, serialQueue } from "@quorate/contracts/jobs";
 import {
@@ -105,7 +106,7 @@ export class ClusterRecords {
     if (this.#quorum.leader === null) throw this.#noAnswer();
     throw new QuorateError(
       "UNSAFE",
-      "The cluster has no VM records yet, because not every host has answered the master. Nothing was changed.",
+      `The cluster has no VM records yet, because not every host has answered the master. ${NOTHING_CHANGED}`,
       "See which hosts are missing: quorate status. Start or remove them, then try again.",
     );
   }
@@ -117,7 +118,7 @@ export class ClusterRecords {
       if ((await poll(() => this.#read(), UNSURE_WAIT)) !== null) return this.#cache.exist;
       throw new QuorateError(
         "NOT_QUORATE",
-        "Too few hosts answer the master, so no quorum can store the command. Nothing was changed.",
+        `Too few hosts answer the master, so no quorum can store the command. ${NOTHING_CHANGED}`,
         "See what is missing: quorate status. Then try again.",
       );
     } catch (error) {
@@ -131,8 +132,8 @@ export class ClusterRecords {
     return new QuorateError(
       "NOT_QUORATE",
       leader === null
-        ? "This node has no master at present, so no quorum can store the command. Nothing was changed."
-        : `The master, node ${leader}, does not answer, so no quorum can store the command. Nothing was changed.`,
+        ? `This node has no master at present, so no quorum can store the command. ${NOTHING_CHANGED}`
+        : `The master, node ${leader}, does not answer, so no quorum can store the command. ${NOTHING_CHANGED}`,
       "See which nodes are missing: quorate status. Then try again.",
     );
   }

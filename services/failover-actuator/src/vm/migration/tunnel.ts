@@ -5,9 +5,10 @@ import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import {
   type MigrationRelay,
-  vmSubject,
   type NodeId,
   QuorateError,
+  RETRY_HINTS,
+  vmSubject,
   type VmTunnel,
   VmTunnelSchema,
 } from "@quorate/contracts";
@@ -166,7 +167,7 @@ export class MigrationTunnels {
       throw new QuorateError(
         "MACHINE_BUSY",
         `Node ${this.#bus.nodeId} does not expect ${vm} from node ${from}.`,
-        "The master must order the move first. It is tried again automatically.",
+        `The master must order the move first. ${RETRY_HINTS.sameHost}`,
       );
     }
     const path = this.#libvirtSockets.find((each) => existsSync(each));

@@ -1,4 +1,4 @@
-import { QuorateError, type Reason, type VmId, type VmRecord } from "@quorate/contracts";
+import { QuorateError, type Reason, RETRY_HINTS, type VmId, type VmRecord } from "@quorate/contracts";
 
 export interface ConfinementsOptions {
   /** Keeps the VM's process off this host's own mounts. It can be repeated. */
@@ -58,7 +58,7 @@ export class Confinements {
         const problem =
           error instanceof QuorateError
             ? error
-            : new QuorateError("TOOL_FAILED", String(error), "It is tried again automatically.");
+            : new QuorateError("TOOL_FAILED", String(error), RETRY_HINTS.sameHost);
         if (problem.message !== instance.problem?.message) logFailure(error, `${vm} may bypass its gate`);
         instance.problem = problem;
       }
