@@ -50,7 +50,7 @@ export { isWithin } from "./tools/subnets.ts";
 // VM definitions: parsing, preparing them for any host, and comparing them with the running VM.
 export { prepareDefinition } from "./definition/prepare-definition.ts";
 export { readDefinition } from "./definition/read-definition.ts";
-export { imagePathsOf, isHostLocalDisk, rawFilesOf } from "./definition/read-disks.ts";
+export { hasReplicableDisks, imagePathsOf, isHostLocalDisk, rawFilesOf } from "./definition/read-disks.ts";
 export { memoryMibOf } from "./definition/running-size.ts";
 export { completeDefinition } from "./definition/complete-definition.ts";
 export { couldBePortal, hasUnnamedServers, usesIscsi } from "./storage/iscsi/portals.ts";

@@ -110,7 +110,15 @@ describe("the commands for one replicated VM", () => {
 });
 
 describe("the hint to replicate", () => {
-  it("is given for a plain local disk, and not for a snapshot, a backing image or another obstacle", () => {
+  it("follows what the host says of the disks, however the obstacles are worded", () => {
+    const [obstacle, old] = ["vda is local", "disk vda counts as on this host only (/a.img)"];
+    expect(notesText({ vm: "db", obstacles: [obstacle], replicable: true })).toContain("vm replicate db");
+    expect(notesText({ vm: "db", obstacles: [old], replicable: false })).not.toContain("vm replicate");
+    const own = known({ obstacles: [{ vm: "disk", obstacles: [obstacle], replicable: true }] });
+    expect(vmTable(vmLines(own, own))).toContain("vm replicate disk");
+  });
+
+  it("is given with 1.1.0 for a plain local disk, and not for a snapshot, a backing image or another obstacle", () => {
     const local = "disk vda counts as on this host only (/a.img)";
     const has = (...obstacles: string[]) =>
       notesText({ vm: "my db", obstacles }).includes("replicate 'my db'\n");

@@ -153,6 +153,14 @@ export function isHostLocalDisk({ kind, standsOn }: VmDisk): boolean {
   return kind === "local" || standsOn !== undefined;
 }
 
+/** Whether the VM has a local disk, and no disk with a local backing image or snapshot file, which cannot be replicated. */
+export function hasReplicableDisks(disks: readonly VmDisk[]): boolean {
+  return (
+    disks.some(({ kind }) => kind === "local") &&
+    disks.every(({ standsOn, snapshotOf }) => standsOn === undefined && snapshotOf === undefined)
+  );
+}
+
 export function isBelow(mounts: readonly string[], path: string): boolean {
   return mounts.some((mount) => posix.normalize(path).startsWith(`${mount}/`));
 }

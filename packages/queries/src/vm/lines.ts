@@ -79,6 +79,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     const node = entry?.owner ?? (record.released === null ? stored.node : null);
     const instance = node === null ? undefined : instances.get(node)?.get(vm);
     const obstacles = sources.flatMap((known) => known.obstacles.get(vm)?.obstacles ?? []);
+    const [replicable] = sources.flatMap((known) => known.obstacles.get(vm)?.replicable ?? []);
     const notes = sources.flatMap((known) => known.elsewhere.get(vm)?.notes ?? []);
     const foreignNodes = current.flatMap(({ node: at }) =>
       instances.get(at)?.get(vm)?.placement === null ? at : [],
@@ -119,6 +120,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         snapshot: record.snapshot ?? null,
         ...(replication === undefined ? {} : { replication }),
         obstacles: [...obstaclesOf(obstacles, record), ...(isHeldBack ? [neighbourText(neighbour)] : [])],
+        ...(replicable !== undefined && { replicable }),
         ...endedFailoverOf(record),
         ...(record.started?.hasLocalDisk === true && { hasLocalDisk: true as const }),
         ...(record.started?.unprepared && { unpreparedDisks: record.started.unprepared }),

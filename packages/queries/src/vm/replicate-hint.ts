@@ -1,18 +1,20 @@
 import { quotedForShell } from "@quorate/contracts";
 import type { VmLine } from "./schema.ts";
 
-type Candidate = Pick<VmLine, "vm" | "obstacles" | "replication">;
+type Candidate = Pick<VmLine, "vm" | "obstacles" | "replicable" | "replication">;
 
-/** A host reports its disks only as the sentences of these obstacles. */
-const LOCAL_DISK = /^disk \S+ .*\bon this host only\b/;
-const LAYERED_DISK = /^disk \S+ .*\b(?:is based on an image|is written to a snapshot file)\b/;
+/** A host of 1.1.0 reports its disks only as obstacles, in these words. */
+function isReplicableByText(obstacles: readonly string[]): boolean {
+  const local = /^disk \S+ .*\bon this host only\b/;
+  const layered = /^disk \S+ .*\b(?:is based on an image|is written to a snapshot file)\b/;
+  return obstacles.some((text) => local.test(text)) && !obstacles.some((text) => layered.test(text));
+}
 
 /** Returns the command that would give the VM failover, or null if it has no local disk that can be replicated. */
-export function replicateCommand({ vm, obstacles, replication }: Candidate): string | null {
+export function replicateCommand({ vm, obstacles, replicable, replication }: Candidate): string | null {
   // No disk can be added to a replication.
   if (replication !== undefined) return null;
-  const fits =
-    obstacles.some((text) => LOCAL_DISK.test(text)) && !obstacles.some((text) => LAYERED_DISK.test(text));
+  const fits = replicable ?? isReplicableByText(obstacles);
   return fits ? `quorate vm replicate ${quotedForShell(vm)}` : null;
 }
 

@@ -41,6 +41,12 @@ const VmLineSchema = z
         "Its replicated disks and their copies; missing: it has none. A copy's `state` is null while its host does not report.",
       ),
     obstacles: texts.describe("Why a lease alone does not fence it; empty when it does."),
+    replicable: z
+      .boolean()
+      .optional()
+      .describe(
+        "Whether it has local disks that can be replicated. Missing if it has no obstacles, or if only hosts of 1.1.0 have answered.",
+      ),
     failoverEnded: z
       .enum(["instance", "definition"])
       .optional()

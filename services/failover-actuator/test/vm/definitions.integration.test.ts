@@ -134,8 +134,8 @@ describe("a VM whose disk is a file", () => {
     const config = configFor([4]);
     const host = await site.host(4, config);
     host.publishQuorum({});
-    const { obstacles } = await host.define("vm1", 1, localDefinitionOf("vm1", 1));
-    expect(obstacles).toEqual([mentioning("host", "only")]);
+    const { obstacles, replicable } = await host.define("vm1", 1, localDefinitionOf("vm1", 1));
+    expect([obstacles, replicable]).toEqual([[mentioning("host", "only")], true]);
     const record = () => host.components.vmLoop.host.vms["vm1"]?.record;
     expect(record()).toMatchObject({ storage: "local", gated: false, revision: 1 });
     const machines = { ...VMS_CONFIG, sharedMounts: ["/var/lib/vm"] };
@@ -143,7 +143,7 @@ describe("a VM whose disk is a file", () => {
     await until("its record says so", () => record()?.storage === "shared");
     expect(record()).toMatchObject({ storage: "shared", gated: false, wanted: "running", revision: 2 });
     const [entry] = (await host.ask()).obstacles;
-    expect(entry?.obstacles).toEqual([mentioning("cut off")]);
+    expect(entry).toMatchObject({ obstacles: [mentioning("cut off")], replicable: false });
     // The record is updated only once. A correct record is left alone, also after a restart.
     await until("that is on the disk", () => host.components.vmLoop.host.vms["vm1"]?.saved?.revision === 2);
     await host.restart({ ...config, machines });

@@ -132,7 +132,7 @@ describe("three hosts", () => {
     const named = async () => (await eight.ask()).obstacles;
     const { obstacles } = await two.define("vm1", 1, localDefinitionOf("vm1", 1));
     expect(obstacles).toHaveLength(1);
-    await expect.poll(named, { timeout: 20_000 }).toEqual([{ vm: "vm1", obstacles }]);
+    await expect.poll(named, { timeout: 20_000 }).toEqual([{ vm: "vm1", obstacles, replicable: true }]);
     const digest = eight.components.inventory.recordOf("vm1")?.definition ?? "";
     expect(eight.components.definitions.peek(digest)).toBeUndefined();
     await eight.controller.configure(

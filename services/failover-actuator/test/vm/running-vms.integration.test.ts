@@ -252,8 +252,12 @@ describe("a VM with a backup's snapshot", () => {
     await until("that is on disk", () => recordOf(host)?.snapshot === OVERLAY);
     await host.setDesired("vm1", "stopped");
     await until("it is down", () => host.state("vm1") === "none" && recordOf(host)?.released != null);
-    const { obstacles } = await host.define("vm1", 1, definitionOf("vm1", 1).replace("'>96<", "'>128<"));
-    expect(obstacles).toEqual([expect.stringContaining(OVERLAY)]);
+    const { obstacles, replicable } = await host.define(
+      "vm1",
+      1,
+      definitionOf("vm1", 1).replace("'>96<", "'>128<"),
+    );
+    expect([obstacles, replicable]).toEqual([[expect.stringContaining(OVERLAY)], false]);
     await host.setDesired("vm1", "running");
     await until("it runs again", () => host.isOpen(1));
     expect(host.libvirt.guests.get("vm1")?.xml).toContain(OVERLAY);

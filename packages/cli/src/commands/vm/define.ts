@@ -254,6 +254,7 @@ async function define(
   const {
     vm,
     obstacles,
+    replicable,
     elsewhere = [],
     warnings = [],
     recorded,
@@ -266,6 +267,7 @@ async function define(
     changed: changes?.length !== 0,
     ...(changes === undefined ? {} : { changes }),
     obstacles,
+    ...(replicable !== undefined && { replicable }),
     elsewhere,
     ...(warnings.length === 0 ? {} : { warnings }),
     ...(replaces.length === 0 ? {} : { replaces }),

@@ -52,6 +52,7 @@ export async function checkDefinitions(
       vm,
       changes,
       obstacles,
+      replicable,
       elsewhere,
       warnings = [],
       replaces,
@@ -59,7 +60,7 @@ export async function checkDefinitions(
     } = await withDefinitionSource(name, asked).catch((error: unknown) => explainSilence(error, via));
     options.onName?.(vm);
     const lacking = await unmetNeeds(bus, via, xml);
-    const notes = { obstacles, elsewhere, warnings, replaces, outdated, lacking };
+    const notes = { obstacles, replicable, elsewhere, warnings, replaces, outdated, lacking };
     machines.push({ vm, changed: changes.length > 0, changes, ...notes });
   }
   const lines = machines.map((checked) => {

@@ -6,6 +6,8 @@ export interface DefinitionNotes {
   readonly vm: string;
   /** Why an expired lease does not fence the VM. With any, it is not relocated merely because its host is silent. */
   readonly obstacles: readonly string[];
+  /** Whether it has local disks that can be replicated. */
+  readonly replicable?: boolean | undefined;
   /** What the previous VM of that name had and the new definition lacks, such as its UUID or a disk. */
   readonly replaces?: readonly string[] | undefined;
   /** What the VM would lose if another host started it, such as a CD or a USB device. */
@@ -17,13 +19,13 @@ export interface DefinitionNotes {
 
 /** Formats the notes as indented lines, to be printed below the VM's name. */
 export function notesText(notes: DefinitionNotes): string {
-  const { vm, obstacles, elsewhere = [], lacking = [], warnings = [], replaces = [] } = notes;
+  const { vm, obstacles, replicable, elsewhere = [], lacking = [], warnings = [], replaces = [] } = notes;
   return [
     ...(replaces.length === 0
       ? []
       : [`  warning: this replaces the VM of that name, which had ${replaces.join(" and ")}\n`]),
     ...obstacles.map((obstacle) => `  not relocatable by lease: ${obstacle}\n`),
-    ...replicateNotes({ vm, obstacles }).map((note) => `  ${note}\n`),
+    ...replicateNotes({ vm, obstacles, replicable }).map((note) => `  ${note}\n`),
     ...lacking.map((lack) => `  ${lackWithRemedy(lack)}\n`),
     ...warnings.map((warning) => `  warning: ${warning}\n`),
     ...elsewhere.map((note) => `  on another host: ${note}\n`),

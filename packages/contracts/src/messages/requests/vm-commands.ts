@@ -73,6 +73,8 @@ export const VM_COMMANDS = {
     answer: answer({
       vm: VmIdSchema,
       obstacles: z.array(z.string()),
+      /** Whether it has local disks that can be replicated. It comes with `obstacles`, except from 1.1.0. */
+      replicable: z.boolean().optional(),
       elsewhere: z.array(z.string()).optional(),
       /** What worked under plain libvirt but fails when the VM runs as its own Unix user. */
       warnings: z.array(z.string()).optional(),
@@ -97,6 +99,8 @@ export const VM_COMMANDS = {
       vm: VmIdSchema,
       changes: z.array(DefinitionChangeSchema),
       obstacles: z.array(z.string()),
+      /** Whether it has local disks that can be replicated. It comes with `obstacles`, except from 1.1.0. */
+      replicable: z.boolean().optional(),
       elsewhere: z.array(z.string()),
       warnings: z.array(z.string()).optional(),
       /** The UUID and the written disks that the VM has and the new definition lacks. */

@@ -124,7 +124,14 @@ const vmsShape = () => ({
     .array(z.object({ node: NodeIdSchema, failures: z.int().min(0), why: z.string().nullable() }))
     .optional(),
   /** Why a lease alone does not fence a VM. Such a VM is not relocated merely because its host is silent. */
-  obstacles: z.array(z.object({ vm: VmIdSchema, obstacles: z.array(z.string()) })),
+  obstacles: z.array(
+    z.object({
+      vm: VmIdSchema,
+      obstacles: z.array(z.string()),
+      /** Whether it has local disks that can be replicated. 1.1.0 does not send this. */
+      replicable: z.boolean().optional(),
+    }),
+  ),
   elsewhere: RelocationNotesSchema,
   problems: z.array(ReasonSchema),
   /** Storage that a VM anywhere in the cluster uses, or may use, although the configuration does not name it. */

@@ -1,7 +1,7 @@
 import { type DefinitionChange, type DesiredVm, type FirmwareContent, printable } from "@quorate/contracts";
 import { coalesced, poll, serialQueue } from "@quorate/contracts/jobs";
 import { desiredOf } from "@quorate/core-vm";
-import { type Hypervisor, migrationWarnings, ownUserWarnings } from "@quorate/host";
+import { hasReplicableDisks, type Hypervisor, migrationWarnings, ownUserWarnings } from "@quorate/host";
 import { refuseRejected } from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { refuseRival } from "./clashes.ts";
@@ -212,6 +212,7 @@ function answerFor(
   return {
     vm: parsed.name,
     obstacles: [...parsed.obstacles],
+    ...(parsed.obstacles.length > 0 && { replicable: hasReplicableDisks(parsed.disks) }),
     elsewhere: [...parsed.elsewhere],
     ...(warnings.length === 0 ? {} : { warnings }),
   };

@@ -1,5 +1,6 @@
 import type { FeatureInUse, ReplicatedVm, VmFilter } from "@quorate/contracts";
 import { describeVms, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
+import { hasReplicableDisks } from "@quorate/host";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { OfferWatch } from "../offers/offer-watch.ts";
@@ -31,8 +32,8 @@ export function describe(deps: DescribeDeps, filter: VmFilter | undefined) {
     ...answer,
     report: host.instancesSeenAtUs === null ? null : own,
     offers: deps.offers.summary(vms),
-    obstacles: notes.flatMap(({ vm, obstacles }) =>
-      obstacles.length === 0 ? [] : { vm, obstacles: [...obstacles] },
+    obstacles: notes.flatMap(({ vm, obstacles, replicable }) =>
+      obstacles.length === 0 ? [] : { vm, obstacles: [...obstacles], replicable },
     ),
     elsewhere: notes.flatMap(({ vm, elsewhere }) =>
       elsewhere.length === 0 ? [] : { vm, notes: [...elsewhere] },
@@ -53,7 +54,13 @@ function definitionNotes({ definitions, offers }: DescribeDeps, newest: readonly
   return newest.flatMap(({ record: { vm, definition, wanted, gated, storage } }) => {
     const notes = definitions.peek(definition)?.parsed ?? offers.notesOf(definition);
     if (notes === undefined || wanted === "undefined") return [];
+    const replicable = "disks" in notes ? hasReplicableDisks(notes.disks) : notes.replicable;
     // The master acts on the record, so the record takes precedence over the definition.
-    return { vm, obstacles: gated && storage !== "local" ? [] : notes.obstacles, elsewhere: notes.elsewhere };
+    return {
+      vm,
+      obstacles: gated && storage !== "local" ? [] : notes.obstacles,
+      replicable,
+      elsewhere: notes.elsewhere,
+    };
   });
 }

@@ -10,7 +10,7 @@ import {
 } from "@quorate/contracts";
 import { BackgroundJob } from "@quorate/contracts/jobs";
 import type { VmsLoop, Inventory, StoredRecord } from "@quorate/core-vm";
-import type { VmDefinition } from "@quorate/host";
+import { hasReplicableDisks, type VmDefinition } from "@quorate/host";
 import {
   firmwareOf,
   type HostResources,
@@ -52,7 +52,8 @@ export interface OfferWatchOptions {
 }
 
 type Notes = Pick<VmDefinition, "obstacles" | "elsewhere"> & {
-  /** Missing if the definition cannot be parsed. */
+  /** This and `storages` are missing if the definition cannot be parsed. */
+  replicable?: boolean;
   storages?: readonly StorageUse[];
 };
 type Lack = { what: string; nodes: NodeId[]; only?: "start" | "live" };
@@ -304,6 +305,7 @@ export class OfferWatch {
         const storages = structuredClone(storageUsesOf(parsed, definitions.sharedMounts));
         this.#notes.set(digest, {
           obstacles: parsed.obstacles,
+          replicable: hasReplicableDisks(parsed.disks),
           elsewhere: parsed.elsewhere,
           storages,
           sharedMounts,
