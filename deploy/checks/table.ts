@@ -32,7 +32,7 @@ type CheckBase = {
   readonly needs?: readonly Prerequisite[];
   /** The check only computes, so it can use the CPU time that the checks with `toleratesLoad` leave over. */
   readonly isBackground?: true;
-  /** The check asserts no wall-clock time, and its leases outlast the load of a background check. */
+  /** The check's leases and time limits allow for a background check, which runs at low priority. */
   readonly toleratesLoad?: true;
   readonly description: string;
   /** It only catches a hang, so it allows for a computer that is half as fast as usual. */
@@ -211,6 +211,7 @@ export const checks: readonly Check[] = [
     kind: "tests",
     name: "lab",
     suite: "system",
+    toleratesLoad: true,
     needs: ["root", "programs", "machines", "browser"],
     description: "tests on real hosts made of namespaces, one after the other",
     env: compileCache,
