@@ -256,7 +256,13 @@ describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () =>
     await product.shell(other, `quorate arm && quorate node undrain ${other}`);
     expect((await product.converged()).master).toBe(next);
     await product.shell(other, `quorate master move ${master}`);
-    await product.until(other, ({ leader }) => leader === master);
+    // The new master takes the highest priority a moment later, which the next test would take for its own change.
+    const highest = async () =>
+      z
+        .array(z.object({ id: z.int(), prio: z.int() }))
+        .parse(await nodesOf())
+        .toSorted((left, right) => right.prio - left.prio)[0]?.id;
+    await expect.poll(highest).toBe(master);
   });
 
   it("rejects a broken file with exit code 78 and its position, and keeps the old configuration", async () => {

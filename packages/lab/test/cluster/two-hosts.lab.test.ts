@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { defineGuests } from "../../src/guest/managed-vms.ts";
 import { DEFAULT_TOPOLOGY, VIP } from "../../src/index.ts";
 import type { LabPlan } from "../../src/plan.ts";
@@ -30,12 +30,13 @@ function twoHosts(plan: LabPlan): LabPlan {
 }
 
 const untilListed = (vm: object) =>
-  expect
-    .poll(async (): Promise<unknown> => JSON.parse(await product.shell(other, "quorate vm list --json")), {
-      timeout: LIMIT_MS,
-      interval: 300,
-    })
-    .toMatchObject({ machines: [vm] });
+  vi.waitFor(
+    async () =>
+      expect(JSON.parse(await product.shell(other, "quorate vm list --json"))).toMatchObject({
+        machines: [vm],
+      }),
+    { timeout: LIMIT_MS, interval: 300 },
+  );
 
 describe("two hosts with power devices, and no third vote", { timeout: 2 * LIMIT_MS }, () => {
   beforeAll(async () => {

@@ -30,6 +30,9 @@ export const VARYING = new Set([
   ...["storedAt", "wasOut", "sentence", "endurance", "hosts"],
 ]);
 
+/** `featuresInUse` is there only while the cluster uses something that the release before the running one lacks. */
+const withoutFeatures = (key: string, value: unknown) => (key === "featuresInUse" ? undefined : value);
+
 /** Runs a script with the `quorate` of the version that this host has. */
 export function withOwnVersion(product: ProductLab, id: number, script: string): Promise<string> {
   return product.shell(id, `PATH=/etc/quorate/program/packages/cli/bin:$PATH; ${script}`);
@@ -47,7 +50,8 @@ export async function readInterfaces(product: ProductLab, id: number): Promise<R
   // A new process may still be waiting for its port.
   await expect.poll(() => run(routes.join(" && ")), { timeout: LIMIT_MS }).toBeTruthy();
   const interfaces: Record<string, Json> = {};
-  for (const script of [...commands, ...routes]) interfaces[script] = JSON.parse(await run(script));
+  for (const script of [...commands, ...routes])
+    interfaces[script] = JSON.parse(await run(script), withoutFeatures);
   for (const script of metrics) interfaces[script] = (await run(script)).match(/^# TYPE .*/gm) ?? [];
   return interfaces;
 }
