@@ -40,8 +40,9 @@ const pure = {
   isolate: false,
   ...nativeModules,
   setupFiles: [setupFile("fixed-seed.ts"), setupFile("pure-setup.ts")],
-  testTimeout: 120_000,
-  hookTimeout: 60_000,
+  // The timeouts allow for running in the background, with a tenth of a core.
+  testTimeout: 900_000,
+  hookTimeout: 900_000,
 };
 
 const nodeFlags = parseEnv(readFileSync(join(import.meta.dirname, "deploy/setup/node-flags.env"), "utf8"));
@@ -50,9 +51,6 @@ const suffixed: Record<string, TestUserConfig> = {
   simulation: {
     ...pure,
     execArgv: nodeFlags["SIMULATOR_FLAGS"]?.split(/\s+/) ?? [],
-    // The timeout allows for running in the background, with a tenth of a core.
-    testTimeout: 900_000,
-    hookTimeout: 900_000,
   },
   mutations: { ...serial(3_600_000), experimental: pure.experimental },
   integration: parallel,

@@ -52,10 +52,8 @@ async function runAll({ chosen, forVitest }: Request): Promise<Outcome[]> {
     }
     await runInOrder(shared);
   };
-  // Beside unit tests alone there is no lease to protect, and equal shares keep every core busy until the end.
-  const isLowPriority = shared.length > 0;
   await withDeferredOutput(async (output) => {
-    await Promise.all([runForeground(), runInOrder(background, { output, isLowPriority })]);
+    await Promise.all([runForeground(), runInOrder(background, { output, isLowPriority: true })]);
   });
   await runInOrder(alone);
   return outcomes;

@@ -26,19 +26,19 @@ test("every check is scheduled exactly once", () => {
 });
 
 test("background checks share the computer only with checks that tolerate load", () => {
-  expect(schedule("types", "unit", "simulation", "smoke", "privileged", "hosts")).toEqual({
-    background: ["types", "simulation"],
-    duringSetup: ["unit"],
+  expect(schedule("format", "unit", "simulation", "integration", "privileged", "hosts")).toEqual({
+    background: ["unit", "simulation"],
+    duringSetup: ["format"],
     shared: ["privileged"],
-    alone: ["smoke", "hosts"],
+    alone: ["integration", "hosts"],
   });
 });
 
 test("a background check runs first if nothing is chosen that it could run beside", () => {
-  expect(schedule("simulation", "smoke")).toEqual({
+  expect(schedule("simulation", "hosts")).toEqual({
     background: [],
     duringSetup: ["simulation"],
     shared: [],
-    alone: ["smoke"],
+    alone: ["hosts"],
   });
 });
