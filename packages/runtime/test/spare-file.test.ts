@@ -104,9 +104,7 @@ describe("a state file with a reserve", () => {
     expect(readdirSync(join(path, ".."))).toEqual([]);
   });
 
-  it("has the old or the new state wherever its writer ends, and keeps its reserve", {
-    timeout: 60_000,
-  }, async () => {
+  it("has the old or the new state wherever its writer ends, and keeps its reserve", async () => {
     const write = fc.record({ isFull: fc.nat(4).map(Boolean), calls: fc.nat(9) });
     await fc.assert(
       fc.property(fc.array(write, { minLength: 8, maxLength: 8 }), async (writes) => {
