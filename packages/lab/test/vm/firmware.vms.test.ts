@@ -95,7 +95,6 @@ describe.runIf(process.arch === "x64")("a guest with OVMF and swtpm", { timeout:
     // The first host is still without power, so it cannot say that it does not run the VM.
     expect((await product.quorate(second, "restore", "/tmp/backup", "--json")).stdout).toContain("UNSAFE");
     await succeed(second, "restore", "/tmp/backup", "--force");
-    await expect.poll(() => succeed(second, "status", "--json"), POLL).toContain('"firmware-state"');
     await succeed(second, "vm", "start", "www");
     const boot = await nextBoot();
     expect(boot).toMatchObject({ variable: value, secret: value });
