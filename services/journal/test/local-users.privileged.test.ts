@@ -1,7 +1,8 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { createLogin } from "@quorate/queries";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { createLogger, Metrics, serveHealth } from "@quorate/runtime";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { startScreenSite } from "./screen-site.ts";
 
 const NOBODY = 65_534;
@@ -12,11 +13,16 @@ beforeAll(async () => {
 });
 afterAll(() => site.remove());
 
-async function curl(uid: number, path: string, ...options: string[]) {
-  const args = ["-q", "-s", "-m", "20", "-w", "\n%{http_code}", ...options, `${site.origin}/api/v1/${path}`];
+async function request(uid: number, url: string, ...options: string[]) {
+  const args = ["-q", "-s", "-m", "20", "-w", "\n%{http_code}", ...options, url];
   const { stdout } = await promisify(execFile)("curl", args, { uid, gid: uid, cwd: "/", env: {} });
   const end = stdout.lastIndexOf("\n");
-  return { code: Number(stdout.slice(end + 1)), body: JSON.parse(stdout.slice(0, end)) as unknown };
+  return { code: Number(stdout.slice(end + 1)), text: stdout.slice(0, end) };
+}
+
+async function curl(uid: number, path: string, ...options: string[]) {
+  const { code, text } = await request(uid, `${site.origin}/api/v1/${path}`, ...options);
+  return { code, body: JSON.parse(text) as unknown };
 }
 
 it.each(["status", "vms", "config/log", "stream", "actions?action=arm", "unknown"])(
@@ -37,6 +43,22 @@ it("tells root from another user, also when they ask at once and through IPv6 so
 it("gives another user the verdict, and nothing with it", async () => {
   const verdict = expect.stringMatching(/^(?:OK|WARNING|CRITICAL|UNKNOWN)$/);
   expect(await curl(NOBODY, "verdict")).toEqual({ code: 200, body: { verdict } });
+});
+
+it("gives another user the health and the metrics on the console's port", async () => {
+  const health = serveHealth(
+    { service: "journal", healthBase: 0, logger: createLogger({ service: "journal", node: 4 }) },
+    {
+      metrics: new Metrics("journal", 4),
+      readiness: () => ({ ok: true, message: "" }),
+      extend: (server) => site.loader.mount(server, "loopback"),
+      delayMs: 0,
+    },
+  );
+  onTestFinished(() => health.close());
+  const origin = `http://127.0.0.1:${await health.opened}`;
+  const asks = ["livez", "metrics", "api/v1/status"].map((path) => request(NOBODY, `${origin}/${path}`));
+  expect((await Promise.all(asks)).map(({ code }) => code)).toEqual([200, 200, 403]);
 });
 
 it("admits another user with a token or by a login link", async () => {

@@ -1,4 +1,4 @@
-/** The encryption of replicated disks, with Debian's own DRBD and IPsec. This part fits into CI. */
+/** The encryption of replicated disks, with Debian's own DRBD and IPsec. This is the short part. */
 import { describe, expect, it } from "vitest";
 import { PowerCutPair } from "./power-cuts/pair.ts";
 import {

@@ -1,4 +1,5 @@
 /** The encryption of replicated disks under faults, with Debian's own DRBD and IPsec. */
+import { CLEAR_REPLICATION_MARKER, IPSEC_REQID } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import type { Member } from "./power-cuts/cores.ts";
 import { PowerCutPair } from "./power-cuts/pair.ts";
@@ -19,6 +20,10 @@ const UNBLOCK_ESP = "iptables-legacy -F";
 const SPIS = "ip xfrm state list nokeys | grep -o 'spi 0x[0-9a-f]*'";
 /** The first bytes of each packet of DRBD's handshake. */
 const DRBD_MAGIC = Buffer.from("83740267", "hex");
+const CLEAR_MARKER = `/run/quorate/${CLEAR_REPLICATION_MARKER}`;
+/** What `quorate upgrade --back` asks of each host, and what it waits for before it installs 1.1.0. */
+const ASK_FOR_CLEAR = `mkdir -p /run/quorate; touch -d '1 hour' ${CLEAR_MARKER}`;
+const IS_IN_CLEAR = `! ip xfrm policy list | grep -q 'reqid ${IPSEC_REQID} '`;
 
 async function started(isOn: boolean): Promise<PowerCutPair> {
   const pair = await PowerCutPair.boot(WIRE_DISKS);
@@ -122,5 +127,33 @@ describe.runIf(process.arch === "x64")("replicated disks", () => {
     await untilRequired(pair);
     expect(await watchWrite(pair)).toEqual(ENCRYPTED);
     expect(await connections(pair.first)).toBe(1);
+  });
+
+  it("go back to 1.1.0 without a disconnect, fail over there, and are encrypted again by the next upgrade", async () => {
+    await using pair = await started(true);
+    const { first, second, cores } = pair;
+    expect(await watchWrite(pair)).toEqual(ENCRYPTED);
+    pair.write({ pauseMs: 20 });
+    for (const { host } of cores.members) await host.run(ASK_FOR_CLEAR);
+    await untilOn(pair, cores.members, IS_IN_CLEAR);
+    for (const member of [second, first]) {
+      await cores.install(member, "1.1.0");
+      await pair.untilWhole();
+      await pair.untilWritten(10);
+    }
+    expect(await watchWrite(pair)).toEqual(IN_CLEAR);
+    expect(await connections(first)).toBe(1);
+
+    // The host that boots has no keys, so a policy that was left on the other one would keep the copies apart.
+    await pair.cut([first]);
+    expect(pair.owner).toBe(second);
+    await pair.checkCopies();
+
+    for (const member of cores.members) {
+      await member.host.run(`rm -f ${CLEAR_MARKER}`);
+      await cores.install(member, "checkout");
+    }
+    await untilRequired(pair);
+    await pair.checkCopies();
   });
 });

@@ -9,6 +9,7 @@ import {
 import type { Drbd } from "@quorate/host";
 import { Encryption } from "../../src/vm/replication/encryption.ts";
 import type { LocalCopies } from "../../src/vm/replication/local-copies.ts";
+import { isClearReplicationAsked } from "../../src/vm/upgrade/clear-replication.ts";
 
 const ASK_TIMEOUT_MS = 10_000;
 const STATUS_MS = 200;
@@ -51,7 +52,7 @@ export function serveEncryption({
       [listed(node, ownAddress), listed(peerNode, peerAddress)].filter(({ id }) => id !== settings?.removed),
     records: () => replications.values(),
     copies: () => copies.state,
-    isOn: () => settings?.isOn === true,
+    isOn: () => settings?.isOn === true && !isClearReplicationAsked("/run/quorate"),
     isOlder: () => settings?.isPeerOlder === true,
     ask: (_peer, request) =>
       new Promise((resolve, reject) => {

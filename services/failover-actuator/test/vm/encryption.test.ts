@@ -97,3 +97,17 @@ it("encrypted copies get their keys although the probe's port is taken", async (
   await stagesAfter(10);
   expect(hosts.map(({ ipsec }) => ipsec.keys.length)).toEqual([2, 2]);
 });
+
+it("both keys are replaced after an hour, and not before", async () => {
+  const { hosts, stagesAfter } = pairOf(["encrypted", "encrypted"], null);
+  const [first, second] = hosts.map(({ ipsec }) => () => ipsec.keys.map(({ secret }) => secret));
+  await stagesAfter(60);
+  const old = new Set(first?.());
+  expect(old.size).toBe(2);
+  await stagesAfter(3500);
+  expect(new Set(first?.())).toEqual(old);
+  expect(await stagesAfter(100)).toEqual(["required", "required"]);
+  const renewed = new Set(first?.());
+  expect([renewed.size, renewed.isDisjointFrom(old)]).toEqual([2, true]);
+  expect(new Set(second?.())).toEqual(renewed);
+});
