@@ -100,7 +100,11 @@ it("encrypted copies get their keys although the probe's port is taken", async (
 
 it("both keys are replaced after an hour, and not before", async () => {
   const { hosts, stagesAfter } = pairOf(["encrypted", "encrypted"], null);
-  const [first, second] = hosts.map(({ ipsec }) => () => ipsec.keys.map(({ secret }) => secret));
+  const [first, second] = hosts.map(
+    ({ ipsec }) =>
+      () =>
+        ipsec.keys.map(({ secret }) => secret),
+  );
   await stagesAfter(60);
   const old = new Set(first?.());
   expect(old.size).toBe(2);
