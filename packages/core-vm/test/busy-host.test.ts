@@ -45,11 +45,11 @@ it("a renewal that the host's own close has voided is not a failure", () => {
 describe("a guest that is paused for a disk error on a busy host", () => {
   it("is resumed at once, even if the pause happened during an inspection", () => {
     const bench = running();
-    bench.held.add("inspect-copies");
+    bench.held.add("inspect-instances");
     bench.input({ kind: "changed" });
     const id = bench.steps[0]?.id ?? 0;
     diskError(bench);
-    const outcome = { kind: "copies-seen" as const, copies: [{ vm: "a", state: "running" as const }] };
+    const outcome = { kind: "instances-seen" as const, instances: [{ vm: "a", state: "running" as const }] };
     answerLate(bench, { kind: "done", id, outcome });
     bench.run(100_000);
     expect(resumes(bench)).toBe(1);

@@ -181,7 +181,7 @@ describe("the departure of a host", () => {
   it("waits a limited time for a silent hypervisor, and not at all if it never had a VM", () => {
     const relocator = createRelocatorState(relocatorConfig(1, 0));
     const advance = (bench: HostBench, seconds: number) => {
-      bench.failing.add("inspect-copies");
+      bench.failing.add("inspect-instances");
       for (let second = 0; second < seconds; second += 1) {
         bench.input({ kind: "leave", leftUs: 600_000_000 });
         bench.assign(bench === idle ? [] : [run()], { clears: true });

@@ -52,14 +52,14 @@ describe("a VM host", () => {
     bench.done = [];
     bench.held.clear();
     bench.answerAll();
-    expect(bench.done.map(({ kind }) => kind)).toContain("inspect-copies");
+    expect(bench.done.map(({ kind }) => kind)).toContain("inspect-instances");
   });
 
   it("forgets a failed pause once the instance is gone", () => {
     const bench = running();
     bench.failing.add("pause-instance");
     bench.run(1_500_000, "none");
-    expect(Object.keys(bench.state.failedSteps)).toEqual(["copy:a/pause-instance"]);
+    expect(Object.keys(bench.state.failedSteps)).toEqual(["instance:a/pause-instance"]);
     bench.run(100_000);
     bench.assign([{ kind: "destroy", vm: "a", owner: 2, forget: false }]);
     bench.run(1_000_000);
@@ -457,7 +457,7 @@ describe("a new incarnation", () => {
     bench.copies = [{ vm: "a", state: "running" }];
     bench.open = [{ vm: "a", network: true, storage: true, remainingUs: 700_000 }];
     // The hypervisor is slow to answer.
-    bench.held.add("inspect-copies");
+    bench.held.add("inspect-instances");
     bench.run(100_000);
     if (orders.length > 0) bench.assign(orders);
     bench.run(3_000_000);

@@ -10,7 +10,7 @@ describe("a silent hypervisor", () => {
 
   it("is reported when an inspection takes longer than three seconds, until it completes", () => {
     const bench = running();
-    bench.held.add("inspect-copies");
+    bench.held.add("inspect-instances");
     bench.run(5_000_000);
     expect(reportsSilent(bench)).toBe(false);
     bench.run(4_000_000);
@@ -22,7 +22,7 @@ describe("a silent hypervisor", () => {
 
   it("is reported when an inspection fails", () => {
     const bench = running();
-    bench.failing.add("inspect-copies");
+    bench.failing.add("inspect-instances");
     bench.run(6_000_000);
     expect(reportsSilent(bench)).toBe(true);
     bench.failing.clear();

@@ -47,7 +47,7 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
     case "disks-in-doubt":
       noteDoubts(factsFor(state, outcome.vm), outcome.definition, outcome.disks);
       return setGone(context, factsFor(state, outcome.vm));
-    case "copies-seen":
+    case "instances-seen":
       return applyInstancesSeen(context, operation, outcome);
     case "gates-seen":
       return applyGatesSeen(context, operation, outcome);
@@ -79,7 +79,7 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
 function applyDone(context: VmContext, operation: VmOperation): void {
   const { step } = operation;
   switch (step.kind) {
-    case "inspect-copies":
+    case "inspect-instances":
     case "inspect-gates":
     case "renew-gates":
     case "receive-instance":
@@ -191,7 +191,7 @@ function applyFailed(context: VmContext, operation: VmOperation, error: StepErro
     case "resume-instance":
     case "shutdown-instance":
     case "destroy-instance":
-    case "inspect-copies":
+    case "inspect-instances":
     case "cancel-migration":
       context.state.instancesStale = true;
       return;

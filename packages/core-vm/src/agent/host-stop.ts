@@ -199,7 +199,7 @@ function mayNeedWatchdog({ record }: VmFacts): boolean {
  */
 export function isLeftBehind({ state, nowUs }: Pick<VmContext, "state" | "nowUs">): boolean {
   if (state.leaving === null) return false;
-  const silence = failureOf(state, INSPECT_KEY, "inspect-copies");
+  const silence = failureOf(state, INSPECT_KEY, "inspect-instances");
   if (silence !== undefined && nowUs >= Math.max(state.leaving.sinceUs, silence.sinceUs) + SILENT_FOR_US)
     return true;
   if (leaseVerdict(state, nowUs) !== "no") return false;

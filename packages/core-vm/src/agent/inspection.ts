@@ -13,7 +13,7 @@ export function planInspection(context: VmContext): void {
   if (state.instancesSeenAtUs === null || state.instancesStale || nowUs >= inspectAtUs) {
     const vms = sortedValues(state.vms).flatMap(({ vm, instance }) => (instance === null ? [] : vm));
     // The flag is cleared now and not with the outcome, because the outcome may miss a change during the inspection.
-    if (orderStep(context, INSPECT_KEY, { kind: "inspect-copies", vms })) state.instancesStale = false;
+    if (orderStep(context, INSPECT_KEY, { kind: "inspect-instances", vms })) state.instancesStale = false;
   }
 }
 

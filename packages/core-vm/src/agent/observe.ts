@@ -70,12 +70,12 @@ function markStorageDirty(facts: VmFacts): void {
 export function applyInstancesSeen(
   context: VmContext,
   operation: VmOperation,
-  { copies, ends, migrations = [] }: Outcome<"copies-seen">,
+  { instances, ends, migrations = [] }: Outcome<"instances-seen">,
 ): void {
   const { state, nowUs } = context;
-  if (state.instancesSeenAtUs === null) endEarlierArrivals(state, copies);
+  if (state.instancesSeenAtUs === null) endEarlierArrivals(state, instances);
   state.instancesSeenAtUs = nowUs;
-  const seen = new Map(separateUnmanaged(context, copies).map((instance) => [instance.vm, instance]));
+  const seen = new Map(separateUnmanaged(context, instances).map((instance) => [instance.vm, instance]));
   for (const facts of sortedValues(state.vms)) {
     const { vm } = facts;
     // Only a source that runs is seen as migrating, so it was resumed just before libvirt began.

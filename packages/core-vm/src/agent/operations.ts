@@ -55,7 +55,7 @@ export type VmStep =
    * Lists all instances on this host, managed or not. It completes only when no operation of an earlier incarnation is
    * in flight.
    */
-  | { kind: "inspect-copies"; vms: VmId[] }
+  | { kind: "inspect-instances"; vms: VmId[] }
   | { kind: "inspect-gates" }
   /** Opens exactly these gates until the lease ends, under a permit, and closes all others. */
   | { kind: "renew-gates"; open: GateOpening[]; leaseEndUs: number; permitUs: number }
@@ -128,8 +128,8 @@ export type VmOutcome =
   | { kind: "failed"; error: StepError }
   /** `ends` tells how the instances that are gone have ended, where that is known. */
   | {
-      kind: "copies-seen";
-      copies: SeenInstance[];
+      kind: "instances-seen";
+      instances: SeenInstance[];
       ends?: Readonly<Record<VmId, InstanceEnd>>;
       migrations?: InheritedMigration[];
     }
@@ -186,7 +186,7 @@ export type Outcome<Kind> = VmOutcome & { kind: Kind };
 
 /** The key of the operations on a VM's instance, of which only one is in flight at a time. */
 export function instanceKey(vm: VmId): string {
-  return `copy:${vm}`;
+  return `instance:${vm}`;
 }
 
 /** A guest's agent may take a minute to answer a request to shut down, which must not hold up a pause or a destroy. */

@@ -145,7 +145,7 @@ function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | 
 /** Whether the inspection of instances fails or is slow. Any order to the hypervisor would be just as slow. */
 function isHypervisorSilent(context: VmContext): boolean {
   if (waitsUntil(context, context.state.toolStartUntilUs ?? 0)) return false;
-  if (hasFailed(context.state, INSPECT_KEY, "inspect-copies")) return true;
+  if (hasFailed(context.state, INSPECT_KEY, "inspect-instances")) return true;
   const operation = context.state.operations[INSPECT_KEY];
   return operation !== undefined && !waitsUntil(context, operation.startedAtUs + SILENT_AFTER_US);
 }

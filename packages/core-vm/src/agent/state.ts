@@ -70,7 +70,7 @@ export const WATCHDOG_KEY = "watchdog";
 export const RELAPSE_RESET_US = 60_000_000;
 /** The end time of an opening that has no end. */
 export const ENDLESS_US = Number.MAX_SAFE_INTEGER;
-export const INSPECT_KEY = "copies-look";
+export const INSPECT_KEY = "inspection";
 const INSPECT_MIN_US = 5_000_000;
 
 export interface HeldOrder {

@@ -74,8 +74,8 @@ function outcomeOf(step: VmStep): VmOutcome {
   switch (step.kind) {
     case "inspect-gates":
       return { kind: "gates-seen", open: [{ vm: VM, network: true, storage: true, remainingUs: TOKEN_US }] };
-    case "inspect-copies":
-      return { kind: "copies-seen", copies: [{ vm: VM, state: "running" }] };
+    case "inspect-instances":
+      return { kind: "instances-seen", instances: [{ vm: VM, state: "running" }] };
     case "renew-gates":
       return { kind: "renewed", leaseEndUs: step.leaseEndUs };
     default:

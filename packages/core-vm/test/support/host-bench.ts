@@ -140,8 +140,8 @@ export class HostBench {
   #outcome(step: VmStep): VmOutcome {
     if (this.failing.has(step.kind)) return failed("TOOL_FAILED");
     switch (step.kind) {
-      case "inspect-copies":
-        return { kind: "copies-seen", copies: this.copies, ends: this.ends };
+      case "inspect-instances":
+        return { kind: "instances-seen", instances: this.copies, ends: this.ends };
       case "inspect-gates":
         return { kind: "gates-seen", open: this.open };
       case "renew-gates":
@@ -185,7 +185,7 @@ export class HostBench {
   }
 
   kinds(): string[] {
-    const inspections: readonly string[] = ["inspect-copies", "inspect-gates", "adopt-watchdog"];
+    const inspections: readonly string[] = ["inspect-instances", "inspect-gates", "adopt-watchdog"];
     return this.done.map(({ kind }) => kind).filter((kind) => !inspections.includes(kind));
   }
 }

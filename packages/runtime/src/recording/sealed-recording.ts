@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import { QUORATE_VERSION } from "../version.ts";
 
 /** The version of the recording format, including the cores' states. Recordings of any other version are rejected. */
-export const RECORDING_FORMAT = 7;
+export const RECORDING_FORMAT = 8;
 
 export interface RecordingOrigin {
   cluster: string;

@@ -65,7 +65,7 @@ export class ReadmissionChecker {
     if (state.term < view.term) return `and has learnt of no term after ${state.term}`;
     if (returned.nodeGates.open) return "while its gates are open";
     const vm = this.duplicateInstance(returned);
-    if (vm !== null) return `with a copy of ${vm}, which runs elsewhere`;
+    if (vm !== null) return `with an instance of ${vm}, which runs elsewhere`;
     // A datagram that is seconds late can make a broken link appear to work, so the wait cannot be checked.
     if (!world.network.isPrompt) return null;
     const { fromUs, toUs } = world.routes.lastBreak(returned.id, master.id);

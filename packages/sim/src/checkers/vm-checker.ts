@@ -124,7 +124,7 @@ export class VmChecker {
         this.world.checker.violate(
           "INV-4",
           `node ${master.id}, master of term ${assignment.term}, gives ${order.vm} to node ${assignment.to}` +
-            ` while node ${other.id} has a copy (${instance.state}) and a lease`,
+            ` while node ${other.id} has an instance (${instance.state}) and a lease`,
         );
       }
     }

@@ -38,7 +38,7 @@ export const STORAGE_GUARDS = guards({
       ...edit(
         `${AGENT}/gates.ts`,
         "if (mayReadStorage(facts, order))",
-        "if (instance !== null && !state.operations[`copy:${vm}`] && mayReadStorage(facts, order))",
+        "if (instance !== null && !state.operations[`instance:${vm}`] && mayReadStorage(facts, order))",
       ),
       ...edit(INSTANCES, "if (!facts.open.storage || !isJoined", "if (!isJoined"),
     ],

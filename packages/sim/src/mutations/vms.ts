@@ -33,7 +33,7 @@ export const STRAYS_COME_BACK = {
 /** Guards for VMs: where one may start, what its gates pass, and which master's orders count. */
 export const VM_GUARDS = guards({
   "every-other-node-answered-or-fenced": {
-    rule: "A VM is started only when every other node has answered under this term that it has no copy, or is fenced † (INV-4).",
+    rule: "A VM is started only when every other node has answered under this term that it has no instance, or is fenced † (INV-4).",
     edits: [
       {
         file: SURVEY,
@@ -166,7 +166,7 @@ export const VM_GUARDS = guards({
       },
     ],
     attempts: RUNS,
-    note: "Two belts, removed together: the copy and its gate each wait for the word.",
+    note: "Two checks are removed together, because the instance and its gate each wait for the master's order.",
   },
   "a-target-only-looks": {
     rule: "The target of a live migration reaches its storage, never the network, before it owns the VM (ADR 97).",
@@ -242,7 +242,7 @@ export const VM_GUARDS = guards({
       "The record, the gate and what this life remembers of its one start each forbid it; and a start of a released placement would have to come between the owner's word and the master's next statement, a few milliseconds, on a host that the master hears and that does not hear it. Belts, kept: they are what `holdsNone` relies on when it takes the record's word.",
   },
   "clean-before-the-return": {
-    rule: "It comes back only after it has destroyed every copy that the present placement does not give it †.",
+    rule: "It comes back only after it has destroyed every instance that the present placement does not give it †.",
     edits: [
       {
         file: REPORT,
@@ -275,7 +275,7 @@ export const VM_GUARDS = guards({
     attempts: [seedsOf("machines-stale-claim", 60)],
   },
   "owner-in-this-view": {
-    rule: "Only the word of a member of this very view says that its copy was never given away.",
+    rule: "Only the word of a member of this very view says that its instance was never given away.",
     edits: [
       {
         file: RECOGNISE,

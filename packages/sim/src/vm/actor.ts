@@ -210,11 +210,11 @@ export class VmActor {
     const take = (outcome: VmOutcome) => {
       if (step.kind === "start-instance" && this.domains !== null)
         this.loop.toHost({ kind: "tool-done", vm: step.vm });
-      if (outcome.kind !== "copies-seen") return answer(outcome);
+      if (outcome.kind !== "instances-seen") return answer(outcome);
       for (const vm of Object.keys(outcome.ends ?? {}))
         if (this.hypervisor.kernel.ends.get(vm)?.isByTool === true)
           this.world.commandChecker?.noteToolStop(vm);
-      answer({ ...outcome, copies: outcome.copies.map((seen) => this.identified(seen)) });
+      answer({ ...outcome, instances: outcome.instances.map((seen) => this.identified(seen)) });
     };
     const execute = () =>
       executeVmStep(this.actuator, this.hypervisor, step, isFirstListing, this.actuator.asInput(take));

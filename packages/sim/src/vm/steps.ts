@@ -37,7 +37,7 @@ export function executeVmStep(
     return command(() => DONE);
   hypervisor.checkTarget(step);
   switch (step.kind) {
-    case "inspect-copies":
+    case "inspect-instances":
       return inspect(actuator, kernel, step, isFirstListing, answer);
     case "inspect-gates":
       return command(() => ({ kind: "gates-seen", open: kernel.readGates() }));
@@ -187,7 +187,7 @@ function start(
 function inspect(
   actuator: LoopProcess,
   kernel: VmKernel,
-  { vms }: VmStep & { kind: "inspect-copies" },
+  { vms }: VmStep & { kind: "inspect-instances" },
   isFirst: boolean,
   answer: Answer,
 ): void {
@@ -206,7 +206,7 @@ function inspect(
     const migrations = [...kernel.migrationNotes.values()].flatMap(({ incarnation: by, ...note }) =>
       by === incarnation ? [] : note,
     );
-    return { kind: "copies-seen" as const, copies: instances, ends, migrations };
+    return { kind: "instances-seen" as const, instances, ends, migrations };
   };
   const poll = () => {
     if (actuator.incarnation !== incarnation) return;
@@ -214,9 +214,9 @@ function inspect(
     let seen = list();
     // No real listing is so quick that it misses what happens in the microsecond in which it is ordered.
     host.world.after(0, () => void (seen = list()));
-    actuator.sendCommand(incarnation, "inspect-copies", () => seen, answer);
+    actuator.sendCommand(incarnation, "inspect-instances", () => seen, answer);
   };
-  actuator.performIfAlive(incarnation, "inspect-copies-wait", poll);
+  actuator.performIfAlive(incarnation, "inspect-instances-wait", poll);
 }
 
 /**

@@ -93,7 +93,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
   const { hypervisor, gate, ruleset, store } = deps;
   if ("vm" in step && deps.holds.has(step.vm) && (await performOnHold(step, deps))) return DONE;
   switch (step.kind) {
-    case "inspect-copies": {
+    case "inspect-instances": {
       // A host that never reports blocks every start in the cluster and is never readmitted, so a host without libvirt
       // reports no instances. A host that may have a VM waits for libvirt itself, because a container may merely lack
       // libvirt's directory.
@@ -107,14 +107,14 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       const ends = await endsOf(gone, deps);
       const stopped = gone.filter((vm) => ["shut-down", "destroyed", "saved"].includes(ends[vm] ?? ""));
       await Promise.all(stopped.map((vm) => deps.storage.leaveAfterEnd(vm)));
-      const copies = seen.map(({ name, held, fullDisk, ...rest }: ObservedVm) => ({
+      const instances = seen.map(({ name, held, fullDisk, ...rest }: ObservedVm) => ({
         ...{ vm: name, ...rest },
         ...(fullDisk !== undefined && {
           fullDisk: describeFullDisk(deps.definitions, deps.recordOf(name), fullDisk),
         }),
         ...(held === true && !deps.pauses.has(name) && { held }),
       }));
-      return { kind: "copies-seen", copies, ends, ...(migrations.length > 0 && { migrations }) };
+      return { kind: "instances-seen", instances, ends, ...(migrations.length > 0 && { migrations }) };
     }
     case "inspect-gates": {
       if (!(await ruleset.isNeeded())) return { kind: "gates-seen", open: [] };

@@ -83,7 +83,7 @@ function problemsOf(deps: HostDeps): ReceivedReason[] {
 
 /** Returns the name of the VM in an operation's key as a message prefix, or an empty string. */
 function vmOf(subject: string): string {
-  const vm = /^(?:copy|storage|cancel|probe|reboot|clock):([^/]+)\//.exec(subject)?.[1];
+  const vm = /^(?:instance|storage|cancel|probe|reboot|clock):([^/]+)\//.exec(subject)?.[1];
   return vm === undefined ? "" : `${vm}: `;
 }
 
