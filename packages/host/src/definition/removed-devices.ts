@@ -12,19 +12,22 @@ export interface RemovedDevices {
   readonly vacated: string[];
 }
 
-/**
- * Returns a note for each detached disk and each changed medium. `ran` is the definition with which the VM was last known
- * to run, and `noted` the previous notes: a device that only a newer definition adds was not removed.
- */
-export function removedDevices(
-  live: string,
-  definition: string,
-  ran: string,
-  noted: readonly string[] = [],
-): RemovedDevices {
+interface ComparedDefinitions {
+  /** The XML of the running VM. */
+  readonly live: string;
+  /** The definition for the VM's next start. */
+  readonly next: string;
+  /** The definition with which the VM was last known to run. A device that only `next` adds was not removed. */
+  readonly ran: string;
+  /** The notes of the previous comparison. */
+  readonly noted?: readonly string[] | undefined;
+}
+
+/** Returns a note for each detached disk and each changed medium. */
+export function removedDevices({ live, next, ran, noted = [] }: ComparedDefinitions): RemovedDevices {
   const running = parseDomain(live, "the running VM");
-  const defined = parseDomain(definition, "the definition");
-  const started = ran === definition ? defined : parseDomain(ran, "the definition");
+  const defined = parseDomain(next, "the definition");
+  const started = ran === next ? defined : parseDomain(ran, "the definition");
   applyResolvedVolumes(running, defined);
   const detached = detachedDisks(running, defined, started, noted);
   return {

@@ -44,7 +44,12 @@ export function runningChanges(
   const runs = runningDisks(switched ?? ran, live) ?? switched;
   // An unreadable next definition came from the running VM, not from an operator, so it keeps following the VM.
   const starts = followDisks(next, live, definitions.isNextReadable ? known : next);
-  const { notes, vacated } = removedDevices(live, starts ?? next, known, definitions.removed);
+  const { notes, vacated } = removedDevices({
+    live,
+    next: starts ?? next,
+    ran: known,
+    noted: definitions.removed,
+  });
   return {
     runs,
     starts,

@@ -67,7 +67,7 @@ export class MigrationTracker {
     return this.#arrived.delete(name) || wasUnmanaged;
   }
 
-  /** Until `discard` has made libvirt forget the arrival, a pause of the VM is not taken for it. */
+  /** Until `discard` has cleared libvirt's finished migration job, a pause of the VM must not count as its arrival. */
   discarding(name: string, discard: Promise<void>): void {
     this.#resumed.add(name);
     void discard.catch(() => this.#arrived.add(name)).finally(() => this.#resumed.delete(name));

@@ -16,22 +16,22 @@ describe("a detached disk", () => {
   const live = domain(SYSTEM, drive("/iso/a.iso"));
 
   it("leaves the running definition, and stays noted until it is back", () => {
-    const { notes } = removedDevices(live, DEFINED, DEFINED);
+    const { notes } = removedDevices({ live, next: DEFINED, ran: DEFINED });
     expect(notes).toEqual([expect.stringContaining("disk sda (nbd:data) was detached")]);
     const ran = runningDisks(DEFINED, live) ?? "";
     expect(diskUsesOf(ran, []).map(({ target }) => target)).toEqual(["vda"]);
-    expect(removedDevices(live, DEFINED, ran, notes).notes).toEqual(notes);
-    expect(removedDevices(DEFINED, DEFINED, ran, notes).notes).toEqual([]);
+    expect(removedDevices({ live, next: DEFINED, ran, noted: notes }).notes).toEqual(notes);
+    expect(removedDevices({ live: DEFINED, next: DEFINED, ran, noted: notes }).notes).toEqual([]);
   });
 
   it("is told apart from one that a new definition adds", () => {
-    expect(removedDevices(live, DEFINED, live).notes).toEqual([]);
+    expect(removedDevices({ live, next: DEFINED, ran: live }).notes).toEqual([]);
   });
 
   it("stays noted beside another one that takes its target", () => {
-    const { notes } = removedDevices(live, DEFINED, DEFINED);
+    const { notes } = removedDevices({ live, next: DEFINED, ran: DEFINED });
     const other = domain(SYSTEM, nbd("other", "sda"), drive("/iso/a.iso"));
-    const removed = removedDevices(other, DEFINED, live, notes);
+    const removed = removedDevices({ live: other, next: DEFINED, ran: live, noted: notes });
     expect(removed.notes).toEqual(notes);
     expect(hotpluggedDevices(other, DEFINED, live, removed.vacated).names).toEqual(["disk sda (nbd:other)"]);
   });
@@ -43,9 +43,9 @@ it.each([
   [undefined, "/iso/b.iso", /b\.iso.*ejects/],
 ])("notes a drive that had %s and has %s, unless only its definition has changed", (before, now, note) => {
   const [defined, live] = [domain(drive(before)), domain(drive(now))];
-  expect(removedDevices(live, defined, defined).notes).toEqual([expect.stringMatching(note)]);
-  expect(removedDevices(defined, live, defined).notes).toEqual([]);
-  expect(removedDevices(live, live, defined).notes).toEqual([]);
+  expect(removedDevices({ live, next: defined, ran: defined }).notes).toEqual([expect.stringMatching(note)]);
+  expect(removedDevices({ live: defined, next: live, ran: defined }).notes).toEqual([]);
+  expect(removedDevices({ live, next: live, ran: defined }).notes).toEqual([]);
 });
 
 describe("the identity of an image", () => {

@@ -383,7 +383,7 @@ describe("the migration tracker", () => {
     expect(await stateIn(tracker, "paused", asked({}))).toEqual(["paused"]);
   });
 
-  it("makes libvirt forget the arrival too, when a poll finds the instance running before resume has returned", async () => {
+  it("also clears libvirt's finished migration job when a poll finds the instance running before resume has returned", async () => {
     const tracker = new MigrationTracker();
     expect(await stateIn(tracker, "paused", asked({ arrived: true }))).toEqual(["incoming-complete"]);
     await stateIn(tracker, "running", () => Promise.reject(new Error("hangs")));
