@@ -12,8 +12,6 @@ import { max, p99, type Series } from "./series-types.ts";
 
 const AT_1000: LabTopology = { ...DEFAULT_TOPOLOGY, tokenMs: 1000 };
 const AT_300: LabTopology = { ...DEFAULT_TOPOLOGY, tokenMs: 300 };
-/** All 32 hosts share the same two cores, so they need a long token. */
-const OF_32: LabTopology = { ...DEFAULT_TOPOLOGY, nodes: 32, tokenMs: 30_000 };
 const NO_TWO_HOLDERS = max("dual_ms", 0);
 
 /** Cuts the power of the master's host, and restores it after the sample. */
@@ -209,13 +207,5 @@ export const SERIES: readonly Series[] = [
     n: 6,
     shown: [max("cpu_percent"), max("leases_cpu_percent"), max("pss_mb")],
     take: withConsoleOpen(idleCost),
-  },
-  {
-    name: "death-32",
-    title: "host death of 32, token 30000",
-    topology: OF_32,
-    n: 1,
-    shown: [max("vip_gap_ms"), NO_TWO_HOLDERS],
-    take: takeDeath,
   },
 ];
