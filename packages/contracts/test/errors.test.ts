@@ -7,7 +7,7 @@ import { errorsMarkdown } from "../src/errors/reference.ts";
 const page = readFileSync(join(import.meta.dirname, "../../../docs/reference/errors.md"), "utf8");
 
 describe("the error table", () => {
-  it("matches docs/reference/errors.md (if not, run npm run generate in packages/contracts)", () => {
+  it("matches docs/reference/errors.md (if not, run node deploy/checks/generated.ts --write)", () => {
     expect(page).toBe(errorsMarkdown());
   });
 

@@ -10,7 +10,7 @@ describe("the event registry", () => {
   it.each([
     ["reference/events.md", eventsMarkdown()],
     ["schemas/events.json", eventsJsonSchema()],
-  ])("matches docs/%s (if not, run npm run generate in packages/contracts)", (name, expected) => {
+  ])("matches docs/%s (if not, run node deploy/checks/generated.ts --write)", (name, expected) => {
     expect(readFileSync(join(docs, name), "utf8")).toBe(expected);
   });
 

@@ -106,7 +106,7 @@ export function errorsMarkdown(): string {
   return `${[
     "# Errors and exit codes",
     "",
-    "<!-- Generated from packages/contracts/src/errors/errors.ts and reference.ts (`npm run generate` there); do not edit. -->",
+    "<!-- Generated from packages/contracts/src/errors/errors.ts and reference.ts by `node deploy/checks/generated.ts --write`. Do not edit. -->",
     "",
     "Every known failure has a code, a sentence that says what happened, and one that says what to do:",
     "",

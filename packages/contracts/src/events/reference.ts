@@ -97,7 +97,7 @@ export function eventsMarkdown(): string {
   const lines = [
     "# Events",
     "",
-    "<!-- Generated from packages/contracts/src/events/registry.ts by `npm run generate`; do not edit. -->",
+    "<!-- Generated from packages/contracts/src/events/registry.ts by `node deploy/checks/generated.ts --write`. Do not edit. -->",
     "",
     "Every event is a CloudEvents 1.0 JSON document. Each node's NATS server has it on the subject",
     "`quorate.v1.<cluster>.<node>.<domain>.<event>`, with `_` for any character of the cluster's name that NATS does not allow.",

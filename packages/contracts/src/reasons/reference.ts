@@ -18,7 +18,7 @@ export function decisionsMarkdown(): string {
   return [
     "# Decisions and their rules",
     "",
-    "<!-- Generated from packages/contracts/src/reasons (`npm run generate` there); do not edit. -->",
+    "<!-- Generated from packages/contracts/src/reasons by `node deploy/checks/generated.ts --write`. Do not edit. -->",
     "",
     "Each decision of a node's processes has a code. `quorate log` prints it in parentheses, and an event has it as `reason`.",
     "This page gives the rule behind each code. `quorate why --verbose` also says what would have led to another outcome.",
