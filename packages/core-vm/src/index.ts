@@ -159,6 +159,7 @@ export {
   whyNotComparable,
 } from "./verification/pair.ts";
 export { changedMeanwhile, type DefineRequest, planDefine } from "./commands/define.ts";
+export { movingTo } from "./master/describe.ts";
 export { planForget } from "./commands/forget.ts";
 export { planMove, refuseMoveOrder, refuseWithoutHost, runsOn } from "./commands/move.ts";
 export {
@@ -170,7 +171,7 @@ export {
 } from "./commands/plan.ts";
 export { planPolicy, type Policies, policiesText, type RulesFacts } from "./commands/policy.ts";
 export { planRename, vmToRename } from "./commands/rename.ts";
-export { planRestart, type RestartOrder, restartingHost } from "./commands/restart.ts";
+export { planRestart, type RestartOrder, restartInput } from "./commands/restart.ts";
 export { planStart, type StartRequest, startSentences } from "./commands/start.ts";
 export { type ClusterStatus, NO_STATUS, type VmStatus } from "./commands/status.ts";
 export { VmRefusal } from "./commands/several.ts";

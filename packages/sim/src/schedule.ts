@@ -187,6 +187,8 @@ export type FaultKind =
   | { kind: "expect-edits-stored" }
   /** The operator live-migrates a VM. */
   | { kind: "vm-move"; vm: string; to: NodeRef; cancelAfterUs?: number }
+  /** The operator runs `vm restart`, which repeats its order after each of these times. */
+  | { kind: "vm-restart"; vm: string; repeatsAfterUs: number[] }
   /**
    * One host, or all of them, cannot reach shared storage. With `refuses`, only new connections fail and existing ones
    * keep working.

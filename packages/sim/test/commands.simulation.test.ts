@@ -12,6 +12,12 @@ describe("commands through the cluster's records", () => {
     },
   );
 
+  it("restarts a VM once, however often the order is repeated", async () => {
+    const { violations, faults } = await runSeed({ seed: 1, generator: "restart-repeated" });
+    expect(violations).toEqual([]);
+    expect(faults["vm-restart-ordered"]).toBeGreaterThan(0);
+  });
+
   it("renames the VMs of a host that is cut off", async () => {
     const { faults } = await runSeed({ seed: 1, generator: "commands-rename" });
     expect(faults["vm-rename-committed"]).toBeGreaterThan(0);

@@ -7,6 +7,7 @@ import {
   type VmCommandOf,
   type VmId,
 } from "@quorate/contracts";
+import type { RelocatorInput } from "../master/inputs.ts";
 import type { MasterReader } from "../readers/master-reader.ts";
 import {
   type ClusterStatus,
@@ -45,7 +46,7 @@ export function planRestart(
   for (const other of others) requireRunning(other);
   if (force) refuseForceOnOlderHosts([own, ...others]);
   const isUnderWay = force && own.isStopping;
-  if (master !== null && !isUnderWay) restartingHost(master, order);
+  if (master !== null && !isUnderWay) restartInput(master, order);
   return {
     effects: [
       `${vm} is shut down, and starts again with its current definition.`,
@@ -72,12 +73,14 @@ function requireRunning({ vm, state, stateText, wanted, isStopping, placement }:
   );
 }
 
-/** The master's part. Returns the host on which the VM is restarted, or null if that has begun. Throws QuorateError. */
-export function restartingHost(master: Master, { vm, placement }: RestartOrder) {
+/** The master's part. Returns the input that begins the restart, or null if that has begun. Throws QuorateError. */
+export function restartInput(master: Master, order: RestartOrder): RelocatorInput | null {
+  const { vm, placement } = order;
   const state = master.stateOf(vm);
   if (state?.name === "restarting") return null;
   const why = master.whyNotRestarted(vm, placement);
-  if (why === null && state?.name === "placed") return state.owner;
+  if (why === null && state?.name === "placed")
+    return { kind: "move", ...order, to: state.owner, isRestart: true };
   throw new QuorateError(
     "UNSAFE",
     `${vm} is not restarted: ${why}.`,

@@ -1,11 +1,12 @@
 /** What the answer to the request `machines` takes from the master's state. It depends on the time, and is never cached. */
+import type { NodeId } from "@quorate/contracts";
 import { failbackWaits } from "./balance/failback-waits.ts";
 import { entriesAmong, type VmSelection } from "./query-context.ts";
 import { historyOf } from "./restart-history.ts";
 import { endsOf } from "./restart-limit.ts";
 import { vmsDownWithHost } from "./silent-hosts.ts";
 import type { RelocatorState } from "./state.ts";
-import { destinationOf } from "./vm-state.ts";
+import { destinationOf, type VmState } from "./vm-state.ts";
 
 export function describeMaster(state: RelocatorState, nowUs: number, vms: VmSelection) {
   const { refusals = {}, proofs = {}, attempts = {} } = state.masterState ?? {};
@@ -36,7 +37,6 @@ function describeTable(relocator: RelocatorState, nowUs: number, vms: VmSelectio
     const { vm, state, placement, moveFailure, restartHold } = entry;
     const ends = endsOf({ state: relocator, nowUs }, entry);
     const restarts = historyOf(relocator, vm, nowUs)?.atUs.length ?? 0;
-    const to = destinationOf(state);
     return {
       vm,
       owner: state.owner,
@@ -46,13 +46,18 @@ function describeTable(relocator: RelocatorState, nowUs: number, vms: VmSelectio
       ...(restartHold === undefined ? {} : { restartHold }),
       ...(failbacks.has(vm) ? { failback: failbacks.get(vm) } : {}),
       ...(state.name === "restarting" ? { isRestarting: true } : {}),
-      // A VM that is shut down with its host has no target yet, because it goes to any host with capacity.
-      movingTo: state.name !== "migrating" && to === state.owner ? null : to,
+      movingTo: movingTo(state),
       ...(moveFailure === null
         ? {}
         : { moveFailure: { ...moveFailure, agoMs: agoMs(moveFailure.atUs, nowUs) } }),
     };
   });
+}
+
+/** A VM that is shut down with its host has no target yet, because it goes to any host with capacity. */
+export function movingTo(state: VmState): NodeId | null {
+  const to = destinationOf(state);
+  return state.name !== "migrating" && to === state.owner ? null : to;
 }
 
 function agoMs(atUs: number, nowUs: number): number {

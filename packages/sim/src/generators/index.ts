@@ -11,6 +11,7 @@ import { mixed } from "./mixed.ts";
 import { narrow } from "./narrow/index.ts";
 import { recordsGenerators } from "./records.ts";
 import { relocateAfter } from "./relocate-after.ts";
+import { restarts } from "./restarts.ts";
 import { ringZero } from "./ring-zero.ts";
 import { slowSteps } from "./slow-steps.ts";
 import { stalls } from "./stalls.ts";
@@ -41,6 +42,7 @@ export const GENERATORS: readonly Generator[] = [
   ...ungated,
   ...liveChanges,
   ...recordsGenerators,
+  ...restarts,
 ];
 
 export function generatorNamed(name: string): Generator | undefined {

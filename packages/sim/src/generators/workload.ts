@@ -38,7 +38,7 @@ export function withWorkload(base: Generator): Generator {
         overtimeUs: OVERTIME_US,
         storageKinds: random.pick(STORAGES),
         relocateAfterUs: random.pick([0, 2 * tokenUs, 5 * tokenUs]),
-        actions: sorted([...faults, ...own, ...renames(input)]),
+        actions: sorted([...faults, ...own, ...renames(input), ...restarts(input)]),
       };
     },
   };
@@ -99,6 +99,17 @@ function renames(input: GeneratorInput): FaultAction[] {
     atUs += drawLengthUs(random, tokenUs);
     return { atUs, kind: "vm-command", vm: name, command, via: random.pick(ids(input)) };
   });
+}
+
+/** In a quarter of the runs, each VM is restarted once. */
+function restarts({ random, tokenUs, faultUs }: GeneratorInput): FaultAction[] {
+  if (!random.chance(0.25)) return [];
+  return VMS.map((vm) => ({
+    atUs: random.between(SETTLE_TOKENS * tokenUs, faultUs),
+    kind: "vm-restart",
+    vm,
+    repeatsAfterUs: [drawLengthUs(random, tokenUs), drawLengthUs(random, 4 * tokenUs)],
+  }));
 }
 
 /** Half of the runs have none. A command is repeated, because faults often make the cluster refuse it. */

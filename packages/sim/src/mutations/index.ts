@@ -10,6 +10,7 @@ import { HEARTBEATS } from "./heartbeats.ts";
 import { LEASE_GRACE_GUARDS } from "./lease-grace.ts";
 import { VM_GUARDS } from "./vms.ts";
 import type { Mutation } from "./mutation.ts";
+import { ORDER_GUARDS } from "./orders.ts";
 import { OWNER_GUARDS } from "./owners.ts";
 import { OWNERSHIP_GUARDS } from "./ownership.ts";
 import { PROMISES } from "./promises.ts";
@@ -43,7 +44,13 @@ export const MUTATION_GROUPS = {
     ...MIGRATION_GUARDS,
   ],
   storage: [...STORAGE_GUARDS, ...FULL_DISK_GUARDS, ...SLOW_STEP_GUARDS],
-  commands: [...COMMAND_GUARDS, ...REFUSAL_GUARDS, ...OWNER_GUARDS, ...UNCHANGED_MESSAGE_GUARDS],
+  commands: [
+    ...COMMAND_GUARDS,
+    ...REFUSAL_GUARDS,
+    ...ORDER_GUARDS,
+    ...OWNER_GUARDS,
+    ...UNCHANGED_MESSAGE_GUARDS,
+  ],
   replication: [...REPLICATION_GUARDS, ...LOST_CACHE_GUARDS],
   tools: [...TOOL_GUARDS, ...TOOL_START_GUARDS, ...ATTACHED_NIC_GUARDS, ...DISK_DOUBT_GUARDS],
 } satisfies Record<string, readonly Mutation[]>;

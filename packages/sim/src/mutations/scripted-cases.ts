@@ -7,6 +7,7 @@ type Cases = { CASES: Record<string, () => boolean> };
 
 export const CASE_FILES: Record<string, string> = {
   "message-cases": "packages/core-vm/test/support/message-cases.ts",
+  "order-cases": "packages/core-vm/test/support/order-cases.ts",
   "record-cases": "packages/core-vm/test/support/record-cases.ts",
   "refusal-cases": "packages/core-vm/test/support/refusal-cases.ts",
   "unmanaged-cases": "packages/core-vm/test/support/unmanaged-cases.ts",

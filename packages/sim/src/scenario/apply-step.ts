@@ -8,7 +8,8 @@ import {
   withDisarmed,
   withToken,
 } from "../world/config.ts";
-import { anyUp, applyFault, nodeNow } from "../world/faults.ts";
+import { applyFault } from "../world/faults.ts";
+import { anyUp, nodeNow } from "../world/targets.ts";
 import { type FaultKind, PROCESS_NAMES } from "../schedule.ts";
 import type { World } from "../world/world.ts";
 import type { NodeSelector, ScriptStep } from "./script.ts";

@@ -3,6 +3,7 @@ import type { Node } from "../host/node.ts";
 import type { Answer } from "../records/commands.ts";
 import type { FaultKind, NodeRef } from "../schedule.ts";
 import { resumeByOthers } from "./hypervisor.ts";
+import { moveVm, restartVm } from "./operator-orders.ts";
 import { takeName, useTool } from "./tools.ts";
 import type { World } from "../world/world.ts";
 
@@ -104,13 +105,12 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
           for (const host of world.hosts.values())
             host.actuator.deliverToVms(({ loop }) => loop.toMaster({ kind: "cancel-move", vm: action.vm }));
         });
-      // Every host gets the request, and only the master acts on it.
-      for (const host of world.hosts.values())
-        host.actuator.deliverToVms(({ loop }) =>
-          loop.toMaster({ kind: "move", vm: action.vm, to: target.id }),
-        );
+      moveVm(world, action.vm, target.id);
       return true;
     }
+    case "vm-restart":
+      restartVm(world, action.vm, action.repeatsAfterUs);
+      return true;
     case "storage-gone": {
       const affected = action.node === "all" ? world.all : [resolve(action.node)];
       const { refuses = false } = action;

@@ -1,20 +1,16 @@
-import { assertNever, compareConfigRefs, type NodeId, WITNESS_RING } from "@quorate/contracts";
-import { configOf, newestRevision, withToken } from "./config.ts";
+/** Applies the actions of a schedule, and ends their faults. */
+import { assertNever } from "@quorate/contracts";
 import type { Node } from "../host/node.ts";
-import { type FaultKind, type NodeRef, PROCESS_NAMES, type ProcessName, type Target } from "../schedule.ts";
-import { hasMajority } from "../checkers/liveness.ts";
+import type { FaultKind } from "../schedule.ts";
 import { applyVmFault, healVms } from "../vm/faults.ts";
+import { withToken } from "./config.ts";
+import { expect, expectReached } from "./expectations.ts";
+import { addFor, allPairs, cut, cutPairs } from "./network-faults.ts";
+import { loseState, RESTART_US, restoreSnapshotLater } from "./state-faults.ts";
+import { anyUp, forDuration, listedNodes, onHost, onNodeOrAll, onProcesses, resolve } from "./targets.ts";
 import type { World } from "./world.ts";
 
 const REBOOT_AT_HEAL_US = 100_000;
-const RESTART_AT_HEAL_US = 250_000;
-
-const READERS = {
-  evaluator: ["evaluator"],
-  register: ["distributor", "evaluator"],
-  incarnation: ["membership"],
-  records: ["distributor"],
-} as const;
 
 /** Applies one action. Returns false if it had no target or would have left the cluster without a majority. */
 export function applyFault(world: World, action: FaultKind): boolean {
@@ -173,6 +169,7 @@ export function applyFault(world: World, action: FaultKind): boolean {
     case "vm-pause":
     case "vm-protection":
     case "vm-move":
+    case "vm-restart":
     case "vm-command":
     case "storage-gone":
     case "vm-idle":
@@ -249,154 +246,8 @@ export function healFaults(world: World): void {
     }
     // A drained evaluator never resumes its work, so it is killed and then restarted below.
     if (!world.operator.abortDrain(host) && host.evaluator.state?.leaving === true) host.evaluator.kill();
-    for (const process of host.processes)
-      if (!process.running) host.startLater(process.name, RESTART_AT_HEAL_US);
+    for (const process of host.processes) if (!process.running) host.startLater(process.name, RESTART_US);
   }
-}
-
-/** Resolves an id or a role to a node at this instant. Returns null if there is no such node. */
-export function nodeNow(world: World, selector: NodeId | "master" | "slave"): Node | null {
-  if (typeof selector === "number") return world.hosts.get(selector) ?? null;
-  const holder = world.holders[0]?.id ?? world.lastHolder;
-  return (
-    world.all.find(({ id, up }) => (selector === "master" ? id === holder : up && id !== holder)) ?? null
-  );
-}
-
-/** Like `nodeNow`, but a reference stays bound to the node that it first resolved to. */
-function resolve(world: World, ref: NodeRef): Node | null {
-  if (typeof ref === "number") return nodeNow(world, ref);
-  const found = nodeNow(world, world.bindings.get(ref) ?? (ref.startsWith("master") ? "master" : "slave"));
-  if (found !== null) world.bindings.set(ref, found.id);
-  return found;
-}
-
-/** Checks who holds the address and who is in its view. Nodes that no longer exist are ignored. */
-function expect(world: World, { holder, members }: Extract<FaultKind, { kind: "expect" }>): boolean {
-  const wanted = resolve(world, holder);
-  if (wanted === null) return false;
-  const holders = world.holders.map(({ id }) => id);
-  const inView = wanted.disk.evaluator?.view.members.map(({ node }) => node) ?? [];
-  const absent = members.flatMap((ref) => resolve(world, ref)?.id ?? []).filter((id) => !inView.includes(id));
-  const what =
-    holders.join() !== `${wanted.id}`
-      ? `node ${wanted.id} should hold the address by now; it is held by ${holders.join(" and ") || "nobody"}`
-      : absent.length > 0
-        ? `node ${absent.join(" and ")} should be in the view of node ${wanted.id}`
-        : null;
-  if (what !== null) world.checker.violate("LIVENESS", what);
-  return true;
-}
-
-function expectReached(world: World, notAt: NodeRef | undefined): boolean {
-  if (notAt !== undefined && resolve(world, notAt)?.answers === true)
-    world.checker.violate("LIVENESS", `node ${notAt} should have given the address away by now`);
-  const up = world.all.filter((host) => host.up);
-  const reaches = (one: Node, other: Node) => world.network.joins(one.id, other.id, 0);
-  const sideOf = (host: Node) => {
-    const side = [host];
-    for (const one of side) side.push(...up.filter((other) => !side.includes(other) && reaches(one, other)));
-    return side.length;
-  };
-  const holder = up.find((host) => host.answers);
-  if (holder === undefined || sideOf(holder) < Math.max(...up.map(sideOf)))
-    world.checker.violate(
-      "LIVENESS",
-      `the address is held by ${holder === undefined ? "nobody" : `node ${holder.id}, which others reach less than each other`}`,
-    );
-  return true;
-}
-
-function onHost(world: World, ref: NodeRef, act: (host: Node) => void): boolean {
-  const host = resolve(world, ref);
-  if (host === null || !host.up) return false;
-  act(host);
-  return true;
-}
-
-function onProcesses(
-  world: World,
-  { node, process }: Target,
-  act: (host: Node, name: ProcessName) => void,
-): boolean {
-  return onHost(world, node, (host) => {
-    for (const name of process === "all" ? PROCESS_NAMES : [process]) act(host, name);
-  });
-}
-
-type TimedFault = { node: NodeRef; forUs: number };
-
-function forDuration(
-  world: World,
-  { node, forUs }: TimedFault,
-  set: (host: Node, on: boolean) => void,
-): boolean {
-  return onHost(world, node, (host) => {
-    set(host, true);
-    world.after(forUs, () => set(host, false));
-  });
-}
-
-/** Calls `act` with the id of the node, or with 0, which stands for all nodes, if `ref` is undefined. */
-function onNodeOrAll(world: World, ref: NodeRef | undefined, act: (id: NodeId) => void): boolean {
-  const id = ref === undefined ? 0 : (resolve(world, ref)?.id ?? null);
-  if (id === null) return false;
-  act(id);
-  return true;
-}
-
-function addFor(
-  world: World,
-  { node, forUs }: { node?: NodeRef; forUs: number },
-  amounts: Map<NodeId, number>,
-  amount: number,
-): boolean {
-  return onNodeOrAll(world, node, (id) => {
-    const add = (more: number) => amounts.set(id, Math.max(0, (amounts.get(id) ?? 0) + more));
-    add(amount);
-    world.after(forUs, () => add(-amount));
-  });
-}
-
-type Pair = { from: NodeId; to: NodeId; ring: number };
-
-function rings({ cluster }: World): number[] {
-  const all = Array.from({ length: cluster.rings }, (_, ring) => ring);
-  return cluster.witness === undefined ? all : [...all, WITNESS_RING];
-}
-
-function allPairs(world: World): Pair[] {
-  const ids = [...world.hosts.keys()];
-  return ids.flatMap((from) =>
-    ids.filter((to) => to !== from).flatMap((to) => rings(world).map((ring) => ({ from, to, ring }))),
-  );
-}
-
-function cut(world: World, action: Extract<FaultKind, { kind: "cut" }>): boolean {
-  const node = resolve(world, action.node)?.id;
-  if (node === undefined) return false;
-  const peers =
-    action.peers === "all"
-      ? [...world.hosts.keys()]
-      : action.peers.flatMap((ref) => resolve(world, ref)?.id ?? []);
-  const pairs: Pair[] = [];
-  for (const peer of peers) {
-    if (peer === node) continue;
-    for (const ring of action.rings ?? rings(world)) {
-      if (action.direction !== "in") pairs.push({ from: node, to: peer, ring });
-      if (action.direction !== "out") pairs.push({ from: peer, to: node, ring });
-    }
-  }
-  return cutPairs(world, pairs, action.forUs);
-}
-
-function cutPairs(world: World, pairs: readonly Pair[], forUs: number): boolean {
-  if (pairs.length === 0) return false;
-  for (const { from, to, ring } of pairs) world.network.cut(from, to, ring, 1);
-  world.after(forUs, () => {
-    for (const { from, to, ring } of pairs) world.network.cut(from, to, ring, -1);
-  });
-  return true;
 }
 
 function setCarrier(world: World, host: Node, carrier: boolean): void {
@@ -418,67 +269,4 @@ function suspend(world: World, host: Node, forUs: number): void {
     host.suspendedForUs += forUs;
     world.checker.noteAnswering(host);
   });
-}
-
-function loseState(world: World, action: Extract<FaultKind, { kind: "lose-state" }>): boolean {
-  const host = resolve(world, action.node);
-  if (host === null || !host.up) return false;
-  // The protocol assumes that enough nodes keep their state: at most one lacks it at a time, and the others are a
-  // majority.
-  const isSpared =
-    world.all.some((each) => lacksState(world, each)) ||
-    !(hasMajority(world, host.id) || othersDecideAlone(world, host)) ||
-    // A witness does not replicate the configuration, so one of the two hosts may have the only copy.
-    (world.cluster.witness !== undefined && host.witness === null);
-  if (action.what !== "incarnation" && isSpared) return false;
-  host.restart(READERS[action.what], action.downUs);
-  if (action.what === "register") world.checker.noteRevisionLost(host);
-  host.lose(action.what);
-  if (action.what === "evaluator") world.checker.noteVotesLost(host);
-  return true;
-}
-
-/**
- * Whether the other of two hosts can continue when this one loses its state. It must have been in contact with this
- * host and have a configuration that is at least as new.
- */
-function othersDecideAlone(world: World, { id, disk }: Node): boolean {
-  return world.all.some(
-    (other) =>
-      other.up &&
-      other.disk.evaluator?.other?.node === id &&
-      compareConfigRefs(other.disk.revision.ref, disk.revision.ref) >= 0,
-  );
-}
-
-/** Takes a snapshot of the disk now. After `afterUs` it restores the snapshot and restarts the host's processes. */
-function restoreSnapshotLater(world: World, host: Node, afterUs: number): void {
-  const { evaluator, revision, incarnation } = host.disk;
-  world.after(afterUs, () => {
-    for (const process of host.processes) process.kill();
-    Object.assign(host.disk, { evaluator, revision, incarnation });
-    world.checker.noteSnapshotRestored(host);
-    for (const process of host.processes) host.startLater(process.name, RESTART_AT_HEAL_US);
-  });
-}
-
-function lacksState(world: World, host: Node): boolean {
-  const { evaluator, revision } = host.disk;
-  return (
-    evaluator === null ||
-    evaluator.amnesic ||
-    compareConfigRefs(revision.ref, evaluator.stored) < 0 ||
-    (revision.text === host.firstText && revision.ref.term === 0 && world.nowUs > 5 * world.tokenUs)
-  );
-}
-
-/** Returns a node that can accept a configuration change, or null if there is none. */
-export function anyUp(world: World, except?: Node): Node | null {
-  return world.all.find((host) => host !== except && host.up && host.distributor.running) ?? null;
-}
-
-/** The ids of all nodes in the newest configuration, including the witness. */
-function listedNodes(world: World): NodeId[] {
-  const { nodes, witness } = configOf(newestRevision(world.all).text);
-  return [...nodes.map((node) => node.id), ...(witness === undefined ? [] : [witness.id])];
 }

@@ -1,7 +1,7 @@
 /** Carries out `vm restart`: on the operator's host, and then on the master. */
 import { type Issuer, nullIfExpected, QuorateError, type VmCommandOf } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { planRestart, type RestartOrder, restartingHost, type VmsLoop } from "@quorate/core-vm";
+import { planRestart, type RestartOrder, restartInput, type VmsLoop } from "@quorate/core-vm";
 import { ASK_LIMIT_MS, fetchVmKnowledge, linesOf, placementOf, restartProgress } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import { masterTerm } from "./confirm-off.ts";
@@ -106,7 +106,7 @@ async function send(bus: Bus, order: IssuedOrder): Promise<void> {
 /** Answers `machine-restart-instance`, on the master. Throws QuorateError. */
 export function restartInstance(deps: RestartDeps, order: IssuedOrder) {
   masterTerm(deps);
-  const to = restartingHost(deps.vmLoop.master, order);
-  if (to !== null) deps.vmLoop.toMaster({ kind: "move", ...order, to, isRestart: true });
+  const input = restartInput(deps.vmLoop.master, order);
+  if (input !== null) deps.vmLoop.toMaster(input);
   return {};
 }
