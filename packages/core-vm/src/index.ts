@@ -160,8 +160,14 @@ export {
 } from "./verification/pair.ts";
 export { changedMeanwhile, type DefineRequest, planDefine } from "./commands/define.ts";
 export { movingTo } from "./master/describe.ts";
+export {
+  refuseFailedMove,
+  refuseLateCancel,
+  refuseOverruledRestart,
+  unmovedVm,
+} from "./commands/failures.ts";
 export { planForget } from "./commands/forget.ts";
-export { planMove, refuseMoveOrder, refuseWithoutHost, runsOn } from "./commands/move.ts";
+export { planMove, refuseMoveOrder, runsOn } from "./commands/move.ts";
 export {
   type CommandPlan,
   type ConfiguredVm,

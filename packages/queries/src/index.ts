@@ -131,6 +131,7 @@ export {
   downNode,
   fetchNamedVms,
   fetchVmKnowledge,
+  masterOf,
   NO_VMS,
   requestVms,
   vmList,

@@ -109,7 +109,7 @@ it("sends one request, and goes no further than a VM that does not return", asyn
   slow = "a";
   extra = { table: [{ vm: "a", owner: 4, placement: GIVEN, movingTo: null, isRestarting: true }] };
   expect((await vm("restart", "--all", "--timeout", "1ms")).error.message).toContain("Nothing was done to b");
-  expect(commands).toMatchObject([{ vm: "a", repeatForMs: 1 }]);
+  expect(commands).toMatchObject([{ vm: "a" }]);
 });
 
 it("repeats an order that the master has lost for the same instance, and says why it is refused", async () => {
@@ -149,6 +149,14 @@ it.each(["stop", "restart", "forget"])(
     expect(stored.includes("a undefined")).toBe(command === "forget");
   },
 );
+
+it("says that the VM is stopped if it then cannot be forgotten, and forgets it when repeated", async () => {
+  afterAnswer = () => (refused = stored.length === 0 ? null : "a");
+  expect((await vm("forget", "a")).error.message).toBe("No room.\nThe stop of a stays in effect.");
+  [afterAnswer, refused] = [() => undefined, null];
+  expect((await vm("forget", "a")).exit).toBe(0);
+  expect(stored).toEqual(["a stopped", "a undefined"]);
+});
 
 it("does not tell of a forced stop from before the command", async () => {
   forcedOff = [{ vm: "a", placement: { term: 1, number: 1 }, message: "a is being forced off." }];

@@ -32,8 +32,6 @@ export const VmCommandSchema = z.discriminatedUnion("kind", [
     later: z.array(VmIdSchema).optional(),
     /** Set when the command is repeated. It is refused unless this instance still runs, so nothing restarts twice. */
     placement: PlacementNameSchema.optional(),
-    /** For this long, the order is repeated if a master loses it. */
-    repeatForMs: z.int().min(0).optional(),
   }),
   z.object({ kind: z.literal("forget"), vm: VmIdSchema, force }),
   z.object({ kind: z.literal("rename"), vm: VmIdSchema, to: VmIdSchema }),

@@ -78,9 +78,14 @@ export function isShuttingDown(view: Pick<CommandView, "members">, { node, recor
   return record.released?.to !== null && isInView(view, node);
 }
 
+/** `vm start --all` asks for each of thousands of VMs, so each report is searched once. */
+const UNMANAGED = new WeakMap<VmReport["copies"], ReadonlySet<VmId>>();
+
 /** The hosts on which a domain of this name runs that Quorate has not started. */
 export function unmanagedHosts({ reports }: Pick<CommandView, "reports">, vm: VmId): NodeId[] {
-  return reports.flatMap(({ node, copies: instances }) =>
-    instances.some((instance) => instance.vm === vm && instance.placement === null) ? node : [],
+  const namesIn = (instances: VmReport["copies"]) =>
+    new Set(instances.flatMap((each) => (each.placement === null ? each.vm : [])));
+  return reports.flatMap(({ node, copies }) =>
+    UNMANAGED.getOrInsertComputed(copies, namesIn).has(vm) ? node : [],
   );
 }

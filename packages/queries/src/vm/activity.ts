@@ -1,5 +1,5 @@
 /** What the answers of this host and the master say about a VM's instance. Commands are decided and followed with it. */
-import { isPreviousRelease, isSameJson, type PlacementName } from "@quorate/contracts";
+import { isPreviousRelease, isSameJson, type PlacementName, type VmReport } from "@quorate/contracts";
 import { durationText } from "@quorate/corosync-conf";
 import type { VmKnowledge } from "./lines.ts";
 import type { VmLine } from "./schema.ts";
@@ -14,9 +14,14 @@ export function isReady({ state, health, rules }: VmLine): boolean {
   return health === undefined ? rules?.probe === undefined : health.state === "ready";
 }
 
+/** A command with `--all` asks for each of thousands of VMs, so each report is indexed once. */
+const PLACEMENTS = new WeakMap<VmReport, ReadonlyMap<string, PlacementName | null>>();
+
 export function placementOf({ own, master }: VmKnowledge, { vm, node }: VmLine): PlacementName | null {
   const report = (master ?? own).reports.find((each) => each.node === node);
-  return report?.copies.find((each) => each.vm === vm)?.placement ?? null;
+  if (report === undefined) return null;
+  const index = () => new Map(report.copies.map((each) => [each.vm, each.placement]));
+  return PLACEMENTS.getOrInsertComputed(report, index).get(vm) ?? null;
 }
 
 /** Whether the VM is active on a host that runs 1.1.0. */

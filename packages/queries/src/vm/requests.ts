@@ -82,6 +82,16 @@ export async function fetchNamedVms(
   return names.every((name) => found.has(name)) ? known : fetchVmKnowledge(bus, nodeId);
 }
 
+/** Throws QuorateError NOT_MASTER with this message if there is no master. */
+export async function masterOf(
+  bus: Bus,
+  refusal = "There is no master at present, so no VM can be moved.",
+): Promise<{ node: NodeId; term: number }> {
+  const { quorum } = await bus.request("quorum-evaluator", "status", bus.nodeId, {}, ASK_LIMIT_MS);
+  if (quorum.leader === null) throw new QuorateError("NOT_MASTER", refusal, "See: quorate status");
+  return { node: quorum.leader, term: quorum.term };
+}
+
 export function vmList(known: VmKnowledge): VmList {
   const { own, master } = known;
   const lines = linesOf(known);

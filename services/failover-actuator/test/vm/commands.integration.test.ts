@@ -1,14 +1,11 @@
 /** A command is one request, and its dry run answers in the same way. */
 import { QuorateError, type VmCommand } from "@quorate/contracts";
 import { revisionDigest } from "@quorate/corosync-conf";
-import type { KnownVms } from "@quorate/queries";
-import { GIVEN, known, record, report } from "@quorate/queries/test/vm-fixture";
-import type { Bus } from "@quorate/runtime";
+import { known } from "@quorate/queries/test/vm-fixture";
 import { CLUSTER_CONF, mentioning } from "@quorate/testing";
-import { describe, beforeEach, expect, it, onTestFinished } from "vitest";
+import { describe, beforeEach, expect, it } from "vitest";
 import type { CommandContext } from "../../src/vm/commands/context.ts";
 import { move, type MoveDeps } from "../../src/vm/commands/move.ts";
-import { RestartOrders } from "../../src/vm/commands/restart.ts";
 import { configFor, definitionOf, type VmHost, VmSite } from "./support/vm-site.ts";
 
 const SERVICE = "failover-actuator";
@@ -146,43 +143,4 @@ it.each([4, 2])("the dry run of a move on node %i has the refusal of the master"
       command,
     );
   await expect(dryRunOn(nodeId)).rejects.toMatchObject({ message: "web is being moved to node 8." });
-});
-
-it("the order of a restart is not repeated after a start on this host", async () => {
-  const verbs: string[] = [];
-  const request = async (_service: string, verb: string) => {
-    verbs.push(verb);
-    return verb === "status" ? { quorum: { leader: 4 } } : known();
-  };
-  const orders = new RestartOrders({ nodeId: 4, request } as unknown as Bus, () => undefined);
-  const repeated = orders.repeatIfLost({ vm: "web", placement: GIVEN }, LIMIT_MS);
-  orders.withdraw(["web"]);
-  await repeated;
-  expect(verbs).toEqual(["machines", "status"]);
-});
-
-it("the order of a restart is repeated while the master lacks it, and not once it is withdrawn", async () => {
-  const entry = { vm: "web", owner: 2, placement: GIVEN, movingTo: null };
-  const withdrawal = { vm: "web", to: 2, why: "an operator withdrew its stop", isCancelled: true as const };
-  const answers: KnownVms[] = [
-    known({ table: [{ ...entry, isRestarting: true }] }),
-    // A new master knows the VM's record before it knows of the instance.
-    known({ table: [], reports: [report(2, [record("web")])] }),
-    known({ table: [entry] }),
-    known({ table: [entry], refusedMoves: [withdrawal] }),
-  ];
-  const verbs: string[] = [];
-  const request = async (service: string, verb: string) => {
-    if (service === "quorum-evaluator") return { quorum: { leader: 4 } };
-    verbs.push(verb);
-    return verb === "machines" ? answers.shift() : {};
-  };
-  const failures: unknown[] = [];
-  const orders = new RestartOrders({ nodeId: 4, request } as unknown as Bus, (error) => failures.push(error));
-  onTestFinished(() => orders.close());
-  await orders.repeatIfLost({ vm: "web", placement: GIVEN }, LIMIT_MS);
-  expect([verbs, failures]).toEqual([
-    ["machines", "machines", "machines", "machine-restart-instance", "machines"],
-    [],
-  ]);
 });

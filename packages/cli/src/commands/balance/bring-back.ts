@@ -17,12 +17,12 @@ export async function undrainAndBringBack(
   });
   const undrained = await undrain(paths, nodeArg);
   progress(undrained.text);
-  const { moves, stays } = await withVms(paths, (bus, { nodeId }) =>
-    fetchPlan(bus, nodeId, { cause: "undrain", node }),
-  ).catch((error: unknown) => {
-    if (!(error instanceof QuorateError) || !undrained.json.changed) throw error;
-    throw new QuorateError(error.code, `The drain of node ${node} has ended. ${error.message}`, error.hint);
-  });
+  const { moves, stays } = await withVms(paths, (bus) => fetchPlan(bus, { cause: "undrain", node })).catch(
+    (error: unknown) => {
+      if (!(error instanceof QuorateError) || !undrained.json.changed) throw error;
+      throw new QuorateError(error.code, `The drain of node ${node} has ended. ${error.message}`, error.hint);
+    },
+  );
   progress(linesText(moveLines(moves)));
   const made = await makeMoves(paths, "undrain", moves, progress);
   const json = { ...undrained.json, moves, stays, ...made.json };

@@ -7,10 +7,10 @@ import {
   QuorateError,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { failureJson, type NodeDirs } from "@quorate/queries";
+import { failureJson, masterOf, type NodeDirs } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import { type CommandResult, failureText } from "../../output.ts";
-import { masterOf, moveVm } from "../vm/move.ts";
+import { moveVm } from "../vm/move.ts";
 
 /** The master takes up to a quarter of a second for each move in the largest clusters. */
 const PLAN_LIMIT_MS = 60_000;
@@ -21,10 +21,10 @@ const POLL_MS = 250;
 type Goal = { cause: "rebalance"; limit: number } | { cause: "undrain"; node: NodeId };
 
 /** Throws QuorateError MACHINE_BUSY if the master cannot plan at present. */
-export async function fetchPlan(bus: Bus, nodeId: NodeId, goal: Goal): Promise<MovePlan> {
+export async function fetchPlan(bus: Bus, goal: Goal): Promise<MovePlan> {
   let refusal = { waits: "", hint: "" };
   const ask = async () => {
-    const { node } = await masterOf(bus, nodeId);
+    const { node } = await masterOf(bus);
     const { plan } = await bus.request(
       "failover-actuator",
       "machine-plan-moves",

@@ -25,9 +25,7 @@ const ENDS: Record<MovePlan["end"], string> = {
 /** Shows the live migrations that satisfy rules and even out the hosts, asks, and makes them. */
 export async function rebalance(options: RebalanceOptions, output: Output): Promise<CommandResult> {
   const planNow = () =>
-    withVms(options, async (bus, { nodeId }) => {
-      return fetchPlan(bus, nodeId, { cause: "rebalance", limit: options.limit });
-    });
+    withVms(options, (bus) => fetchPlan(bus, { cause: "rebalance", limit: options.limit }));
   const plan = await planNow();
   const text = planText(plan);
   if (options.dryRun === true || plan.moves.length === 0)

@@ -11,6 +11,8 @@ import { reachWanted } from "./start-stop.ts";
 import { withVms } from "./vms.ts";
 import type { WaitOptions } from "./wait.ts";
 
+type Stop = { forced?: true };
+
 /** `quorate vm forget`. `confirm` is called with the plan before a shutdown, and throws to prevent it. */
 export async function forgetVm(
   paths: NodeDirs,
@@ -24,7 +26,7 @@ export async function forgetVm(
     const configured = vmsWithSection((await configurationInForce(bus, nodeId)).document);
     const vm = vmNamed([...lines.map((each) => each.vm), ...configured], name);
     const line = lines.find((each) => each.vm === vm);
-    let forced = {};
+    let stop: Stop | null = null;
     if (line !== undefined && line.state !== "stopped") {
       const { effects } = await sendCommand(
         bus,
@@ -32,11 +34,14 @@ export async function forgetVm(
         { isDryRun: true },
       );
       await confirm(linesText(effects), `Nothing was done to ${vm}.`);
-      forced = await stopFirst(bus, vm, wait);
+      stop = await stopFirst(bus, vm, wait);
     }
     const { replication } =
       linesOf(await fetchNamedVms(bus, nodeId, [], [vm])).find((each) => each.vm === vm) ?? {};
-    const answer = await sendForget(bus, vm);
+    const answer = await sendForget(bus, vm).catch((error: unknown) => {
+      if (stop === null || !(error instanceof QuorateError)) throw error;
+      throw new QuorateError(error.code, `${error.message}\nThe stop of ${vm} stays in effect.`, error.hint);
+    });
     const [recorded] = answer?.machines ?? [];
     return {
       json: {
@@ -45,7 +50,7 @@ export async function forgetVm(
         wanted: "undefined",
         ...(replication !== undefined && { replication }),
         ...pendingJson(recorded),
-        ...forced,
+        ...stop,
         ...(configured.includes(vm) && { rulesRemoved: true }),
       },
       text:
@@ -66,11 +71,15 @@ function sendForget(bus: Bus, vm: string) {
   );
 }
 
-/** A guest that does not shut down stays managed, so that its stop can be withdrawn or forced. */
-async function stopFirst(bus: Bus, vm: string, wait: WaitOptions): Promise<{ forced?: true }> {
+/**
+ * A guest that does not shut down stays managed, so that its stop can be withdrawn or forced. Returns null if no stop
+ * was needed.
+ */
+async function stopFirst(bus: Bus, vm: string, wait: WaitOptions): Promise<Stop | null> {
   const known = await fetchNamedVms(bus, bus.nodeId, [vm]);
   const lines = linesOf(known).filter((line) => line.vm === vm);
-  if (known.master === null || !lines.some((line) => isActive(line) || line.state === "starting")) return {};
+  if (known.master === null || !lines.some((line) => isActive(line) || line.state === "starting"))
+    return null;
   try {
     const { machines } = await reachWanted(bus, { known, lines }, "stopped", {
       ...wait,

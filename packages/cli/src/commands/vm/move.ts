@@ -3,6 +3,7 @@ import {
   ASK_LIMIT_MS,
   aboutVm,
   fetchNamedVms,
+  masterOf,
   stateText,
   stopNotes,
   vmLines,
@@ -15,7 +16,7 @@ import {
   quotedForShell,
   nullIfExpected,
 } from "@quorate/contracts";
-import { refuseWithoutHost, runsOn } from "@quorate/core-vm";
+import { refuseFailedMove, refuseLateCancel, runsOn, unmovedVm } from "@quorate/core-vm";
 import { poll } from "@quorate/contracts/jobs";
 import { type Bus, issuer, retryTransient } from "@quorate/runtime";
 import { askToForceOff, ForcedStops, limitNotes } from "./forced-stops.ts";
@@ -58,7 +59,7 @@ export async function moveVm(
     const began = performance.now();
     const command = { kind: "move", vm, to, force, bandwidthMibPerS: bandwidth, purpose } as const;
     // The term is read first, so that a change of master during the request leads to a repetition.
-    let asked = await masterOf(bus, nodeId).catch(nullIfExpected);
+    let asked = await masterOf(bus).catch(nullIfExpected);
     const { outcome, notes: warnings } = await sendCommand(bus, command);
     // Only a move that has nothing to do has an outcome at once.
     if (outcome.length > 0)
@@ -88,16 +89,13 @@ export async function moveVm(
       }
       // During a change of master no node reports the move. The next master takes it over.
       if (entry === undefined && line.blocked === null) continue;
-      const refused = master?.refusedMoves?.find((each) => each.vm === vm && each.to === to);
-      if (refused !== undefined && line.movingTo === null) {
-        // A VM whose host is lost is about to fail over.
-        const stays = ["unknown", "down"].includes(line.state)
-          ? ""
-          : `stays on node ${line.node ?? "?"} and `;
-        const message = `${vm} ${stays}is not moved to node ${to}: ${refused.why}.`;
-        throw new QuorateError("MIGRATION_REFUSED", message, entry?.moveFailure?.hint ?? show);
-      }
-      if (!begun && line.movingTo !== to) refuseWithoutHost({ ...line, isUnplaced: entry?.owner === null });
+      refuseFailedMove(line, {
+        to,
+        hasBegun: begun,
+        isUnplaced: entry?.owner === null,
+        refusal: master?.refusedMoves?.find((each) => each.vm === vm && each.to === to)?.why,
+        hint: entry?.moveFailure?.hint,
+      });
       // The target of a large VM may take longer than the limit to start, and the source gives that up by itself.
       if (line.state === "migrating" || line.migration !== undefined || line.blocked !== null)
         activeMs = nowMs;
@@ -105,25 +103,11 @@ export async function moveVm(
       else if (!begun && line.blocked === null && line.node !== to) {
         // A request that has not started is known only to the master that accepted it, so it is sent again to a new
         // one.
-        const current = await masterOf(bus, nodeId).catch(() => asked);
+        const current = await masterOf(bus).catch(() => asked);
         if (current?.term !== asked?.term) {
           [asked, activeMs] = [current, nowMs];
           await sendCommand(bus, command);
-        } else if (nowMs - activeMs > MOVE_BEGINS_MS) {
-          const message = `${vm} stays on node ${line.node ?? "?"}: the move did not start.`;
-          throw new QuorateError(
-            "MIGRATION_REFUSED",
-            message,
-            `The reason: quorate why vm:${quotedForShell(vm)}`,
-          );
-        }
-      } else if (begun && line.node !== null && line.node !== to && line.state === "running") {
-        const message = `${vm} stays on node ${line.node}: the move failed.`;
-        throw new QuorateError(
-          "MIGRATION_REFUSED",
-          message,
-          `The reason: quorate why vm:${quotedForShell(vm)}`,
-        );
+        } else if (nowMs - activeMs > MOVE_BEGINS_MS) throw unmovedVm(line, "did not start");
       }
       const text = log.lines(line, stateText(line.state), entry?.moveFailure, nowMs);
       if (text !== "") progress(text);
@@ -144,8 +128,7 @@ export async function cancelMove(paths: NodeDirs, name: string): Promise<Command
   return withVms(paths, async (bus, { nodeId }) => {
     const known = await fetchNamedVms(bus, nodeId, [name]);
     const { vm } = lineOf(vmLines(known.own, known.master), name);
-    const quotedName = quotedForShell(vm);
-    const leader = (await masterOf(bus, nodeId)).node;
+    const leader = (await masterOf(bus)).node;
     const { from, to } = await bus.request(
       "failover-actuator",
       "machine-cancel-move",
@@ -159,14 +142,7 @@ export async function cancelMove(paths: NodeDirs, name: string): Promise<Command
       const { own, master } = await fetchNamedVms(bus, nodeId, [vm]);
       const line = lineOf(vmLines(own, master), vm);
       if (line.movingTo !== null || master?.table.some((each) => each.vm === vm) !== true) return null;
-      if (line.node === to && to !== from) {
-        const message = `It was too late: ${vm} has arrived on node ${to}.`;
-        throw new QuorateError(
-          "MACHINE_BUSY",
-          message,
-          `To move it back: quorate vm move ${quotedName} ${from}`,
-        );
-      }
+      refuseLateCancel(line, from, to);
       const where = line.node === null ? "" : ` on node ${line.node}`;
       const text = `The ${isRestart ? "restart" : "migration"} of ${vm} ${isRestart ? "on" : "to"} node ${to} is cancelled. It is ${stateText(line.state)}${where}.\n`;
       return {
@@ -177,16 +153,6 @@ export async function cancelMove(paths: NodeDirs, name: string): Promise<Command
     const cancelled = await poll(outcome, { everyMs: POLL_MS, limitMs: CANCEL_LIMIT_MS });
     if (cancelled !== null) return cancelled;
     const message = `Node ${from} has not confirmed yet that the migration of ${vm} has ended.`;
-    throw new QuorateError("REQUEST_TIMEOUT", message, `See: quorate vm show ${quotedName}`);
+    throw new QuorateError("REQUEST_TIMEOUT", message, `See: quorate vm show ${quotedForShell(vm)}`);
   });
-}
-
-export async function masterOf(bus: Bus, nodeId: NodeId): Promise<{ node: NodeId; term: number }> {
-  const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
-  if (quorum.leader !== null) return { node: quorum.leader, term: quorum.term };
-  throw new QuorateError(
-    "NOT_MASTER",
-    "There is no master at present, so no VM can be moved.",
-    "See: quorate status",
-  );
 }

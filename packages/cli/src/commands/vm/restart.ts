@@ -1,5 +1,6 @@
-/** `quorate vm restart`. The actuator and the master carry it out, so this only sends the command and follows it. */
+/** `quorate vm restart`. The master carries out each restart, so no end of this process leaves a VM off (ADR 112). */
 import { QuorateError, quotedForShell, stoppedAt } from "@quorate/contracts";
+import { refuseOverruledRestart } from "@quorate/core-vm";
 import {
   isActive,
   type NodeDirs,
@@ -48,14 +49,8 @@ export async function restartVms(
 }
 
 async function restart(bus: Bus, vm: string, later: string[], wait: WaitOptions, forced: ForcedStops) {
-  const { force, limitMs, progress } = wait;
-  const { restarted, ...answer } = await sendCommand(bus, {
-    kind: "restart",
-    vm,
-    later,
-    force,
-    repeatForMs: limitMs,
-  });
+  const { force, progress } = wait;
+  const { restarted, ...answer } = await sendCommand(bus, { kind: "restart", vm, later, force });
   progress(outcomeText(answer));
   // With --force, a guest that is stopping already gets no order, so the master may still show an earlier withdrawal.
   let wasOrdered = force !== true;
@@ -65,19 +60,11 @@ async function restart(bus: Bus, vm: string, later: string[], wait: WaitOptions,
     if (stage === "unknown" || stage === "ended") return null;
     if (force === true) await askToForceOff(bus, known, line);
     wasOrdered ||= stage === "ordered";
-    if (stage === "withdrawn" && wasOrdered)
-      throw new QuorateError(
-        "MACHINE_BUSY",
-        `The restart of ${vm} was withdrawn while this command waited.`,
-        `See by whom: quorate why vm:${quotedForShell(vm)}`,
-      );
-    if (stage === "moving")
-      throw new QuorateError(
-        "MACHINE_BUSY",
-        `${vm} is being moved to node ${line.movingTo} instead of restarted.`,
-        `Afterwards, repeat: quorate vm restart ${quotedForShell(vm)}`,
-      );
-    // The actuator repeats a lost order too, but not after its own restart, and it does not pass on a refusal.
+    refuseOverruledRestart(line, {
+      isWithdrawn: stage === "withdrawn" && wasOrdered,
+      isMoving: stage === "moving",
+    });
+    // An order is only in the master's memory. A new master's refusal is not final, because the shutdown may have begun.
     const refusal =
       stage === "lost"
         ? await sendCommand(bus, { kind: "restart", vm, placement: restarted }).catch(asFailure)

@@ -1,11 +1,17 @@
 /** Carries out `vm move`: on the operator's host, and then on the master. */
 import type { Issuer, NodeId, VmCommandOf } from "@quorate/contracts";
 import { type Inventory, isInView, planMove, refuseMoveOrder, type VmsLoop } from "@quorate/core-vm";
-import { ASK_LIMIT_MS, fetchVmKnowledge, groupWarnings, linesOf, moveObstacles } from "@quorate/queries";
+import {
+  ASK_LIMIT_MS,
+  fetchVmKnowledge,
+  groupWarnings,
+  linesOf,
+  masterOf,
+  moveObstacles,
+} from "@quorate/queries";
 import { clusterStatus } from "./cluster-status.ts";
 import { masterTerm } from "./confirm-off.ts";
 import { answerOf, type CommandAnswer, type CommandContext } from "./context.ts";
-import { currentMaster } from "./current-master.ts";
 
 export interface MoveDeps {
   readonly vmLoop: Pick<VmsLoop, "master" | "cluster" | "toMaster">;
@@ -30,7 +36,7 @@ export async function move(
   const status = clusterStatus(known);
   const plan = planMove(status, facts, command);
   if (!plan.needsOrder) return answerOf(plan);
-  const master = await currentMaster(bus, "There is no master at present, so no VM can be moved.");
+  const { node: master } = await masterOf(bus);
   const order = { vm, to, bandwidthMibPerS, purpose, by: by ?? undefined };
   if (!isDryRun) await bus.request("failover-actuator", "machine-move", master, order, ASK_LIMIT_MS);
   else if (deps.vmLoop.master.term !== null) refuseOrder(deps, order);

@@ -1,14 +1,10 @@
 /** Carries out `vm restart`: on the operator's host, and then on the master. */
-import { type Issuer, nullIfExpected, QuorateError, type VmCommandOf } from "@quorate/contracts";
-import { poll } from "@quorate/contracts/jobs";
+import { type Issuer, QuorateError, type VmCommandOf } from "@quorate/contracts";
 import { planRestart, type RestartOrder, restartInput, type VmsLoop } from "@quorate/core-vm";
-import { ASK_LIMIT_MS, fetchVmKnowledge, linesOf, placementOf, restartProgress } from "@quorate/queries";
+import { ASK_LIMIT_MS, masterOf } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import { masterTerm } from "./confirm-off.ts";
 import { answerOf, type CommandAnswer, type CommandContext } from "./context.ts";
-import { currentMaster } from "./current-master.ts";
-
-const POLL_MS = 250;
 
 export interface RestartDeps {
   readonly vmLoop: Pick<VmsLoop, "toMaster" | "master">;
@@ -20,7 +16,6 @@ type IssuedOrder = RestartOrder & { readonly by?: Issuer | undefined };
 export async function restart(
   { vmLoop: { master } }: RestartDeps,
   context: CommandContext,
-  orders: RestartOrders,
   command: VmCommandOf<"restart">,
 ): Promise<CommandAnswer> {
   const { bus, isDryRun } = context;
@@ -37,59 +32,11 @@ export async function restart(
   }
   const order = { ...plan.order, by: context.by ?? undefined };
   if (!plan.isUnderWay) await send(bus, order);
-  if (command.repeatForMs !== undefined) void orders.repeatIfLost(order, command.repeatForMs);
   return { ...answerOf(plan), restarted: order.placement };
 }
 
-/** An order is only in the master's memory. This repeats it for a new master, whether or not the operator still waits. */
-export class RestartOrders {
-  readonly #bus: Bus;
-  readonly #logFailure: (error: unknown, what: string) => void;
-  /** The newest order for each VM. An order that is no longer here is not repeated. */
-  readonly #orders = new Map<string, IssuedOrder>();
-
-  constructor(bus: Bus, logFailure: (error: unknown, what: string) => void) {
-    this.#bus = bus;
-    this.#logFailure = logFailure;
-  }
-
-  /** Resolves when the order is no longer followed, and never rejects. */
-  async repeatIfLost(order: IssuedOrder, limitMs: number): Promise<void> {
-    const { vm } = order;
-    this.#orders.set(vm, order);
-    const isCurrent = () => this.#orders.get(vm) === order;
-    const isOver = () => !isCurrent() || this.#review(order, isCurrent).catch(nullIfExpected);
-    await poll(isOver, { everyMs: POLL_MS, limitMs }).catch((error: unknown) =>
-      this.#logFailure(error, `the restart of ${vm} is not ordered again`),
-    );
-    if (isCurrent()) this.#orders.delete(vm);
-  }
-
-  /** A master cannot withdraw an order that it has lost, so a start also ends the repetition. */
-  withdraw(vms: readonly string[]): void {
-    for (const vm of vms) this.#orders.delete(vm);
-  }
-
-  close(): void {
-    this.#orders.clear();
-  }
-
-  /** Returns whether the order has been carried out, or has lost its purpose. */
-  async #review(order: IssuedOrder, isCurrent: () => boolean): Promise<boolean> {
-    const known = await fetchVmKnowledge(this.#bus, this.#bus.nodeId, { vms: [order.vm] });
-    const line = linesOf(known).find(({ vm }) => vm === order.vm);
-    if (line === undefined) return false;
-    if (line.wanted !== "running") return true;
-    // A new master knows of an instance only once its host has reported, so a missing one may not have ended.
-    if (placementOf(known, line) === null) return false;
-    const progress = restartProgress(known, line, order.placement);
-    if (progress === "lost" && isCurrent()) await send(this.#bus, order);
-    return progress === "ended" || progress === "withdrawn" || progress === "moving";
-  }
-}
-
-function masterFor(bus: Bus, vm: string) {
-  return currentMaster(bus, `${vm} is not restarted: there is no master at present.`);
+async function masterFor(bus: Bus, vm: string) {
+  return (await masterOf(bus, `${vm} is not restarted: there is no master at present.`)).node;
 }
 
 async function send(bus: Bus, order: IssuedOrder): Promise<void> {

@@ -10,28 +10,23 @@ import { forget } from "./forget.ts";
 import { acceptMove, move, type MoveDeps } from "./move.ts";
 import { setPolicy } from "./policy.ts";
 import { rename, type RenameDeps } from "./rename.ts";
-import { restart, type RestartDeps, restartInstance, RestartOrders } from "./restart.ts";
+import { restart, type RestartDeps, restartInstance } from "./restart.ts";
 import { start, type StartDeps, stop } from "./start-stop.ts";
 
 const SERVICE = "failover-actuator";
 const KINDS = { running: "start", stopped: "stop" } as const;
 
-type Deps = StartDeps &
-  RenameDeps &
-  RestartDeps &
-  MoveDeps & { logFailure(error: unknown, what: string): void };
+type Deps = StartDeps & RenameDeps & RestartDeps & MoveDeps;
 
 export function serveCommands(bus: Bus, deps: Deps): BusSubscription[] {
-  const orders = new RestartOrders(bus, (error, what) => deps.logFailure(error, what));
   const carryOut = (context: CommandContext, command: VmCommand): Promise<CommandAnswer> => {
     switch (command.kind) {
       case "start":
-        if (!context.isDryRun && command.waits !== true) orders.withdraw(command.vms);
         return start(deps, context, command);
       case "stop":
         return stop(deps, context, command);
       case "restart":
-        return restart(deps, context, orders, command);
+        return restart(deps, context, command);
       case "forget":
         return forget(deps, context, command);
       case "rename":
@@ -62,7 +57,6 @@ export function serveCommands(bus: Bus, deps: Deps): BusSubscription[] {
     }),
     bus.serve(SERVICE, "machine-restart-instance", (order) => restartInstance(deps, order)),
     bus.serve(SERVICE, "machine-move", (order) => acceptMove(deps, order)),
-    { unsubscribe: () => orders.close() },
   ];
 }
 
