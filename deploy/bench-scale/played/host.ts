@@ -17,11 +17,6 @@ export type Likeness = Pick<VmReport, "features" | "offer" | "processor" | "watc
 
 export type Publish = (topic: VmTopic, message: object) => void;
 
-/** Whether the real host's version sends and reads repetitions without their body. */
-export function abridges({ features }: Pick<VmReport, "features">): boolean {
-  return features?.includes("unchanged-messages") === true;
-}
-
 const INCARNATION = 1;
 /** Played hosts are larger than the real one, so that a dead host's VMs go to them. */
 const CAPACITY = { memoryMib: 1024 * 1024, vcpus: 128 };
@@ -78,7 +73,7 @@ export class PlayedHost {
     this.#built ??= this.#body(this.#likeness);
     this.#sequence += 1;
     const report = { ...this.#built, sequence: this.#sequence };
-    const unchanged = this.#sender.abridge(report, abridges(report), monotonicUs());
+    const unchanged = this.#sender.abridge(report, true, monotonicUs());
     this.#publish(unchanged === null ? "report" : "report-unchanged", unchanged ?? report);
   }
 

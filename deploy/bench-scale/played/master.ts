@@ -6,7 +6,7 @@ import {
   type VmReport,
 } from "../../../packages/contracts/src/index.ts";
 import { MASTER } from "../cluster.ts";
-import { abridges, type Publish } from "./host.ts";
+import type { Publish } from "./host.ts";
 import { PLAYED_VIEW } from "./voters.ts";
 
 export class PlayedMaster {
@@ -37,7 +37,7 @@ export class PlayedMaster {
   assign(): void {
     if (this.#assignment === undefined || this.#report === undefined) return;
     const { orders: _orders, ...head } = this.#assignment;
-    const hasBody = this.#report.adopted.number === head.number && abridges(this.#report);
+    const hasBody = this.#report.adopted.number === head.number;
     this.#publish(hasBody ? "statement-unchanged" : "statement", hasBody ? head : this.#assignment);
   }
 }

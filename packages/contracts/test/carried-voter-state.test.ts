@@ -27,6 +27,7 @@ const VOTER_STATE: VoterState = {
   committed: null,
   able: { ok: true, code: "OK", message: "" },
   amnesic: false,
+  votesSince: [1, 1],
   leaving: false,
   echoes: [],
 };

@@ -51,13 +51,13 @@ export interface Heartbeat {
   /** The revision that the sender's evaluator reports as stored. Null until it has reported one. */
   readonly config: ConfigRef | null;
   readonly hears: readonly Hears[];
-  /** One entry for each network whose interface the sender has. Earlier releases omit the field. */
+  /** One entry for each network whose interface the sender has. Missing if there is none. */
   readonly networks?: readonly Observation[] | undefined;
   /** Present while the witness has not reported this revision or a newer one as stored. */
   readonly note?: WitnessNote | undefined;
   /** A voter state that has not been sent before. Null when the evaluator has provided no new one. */
   readonly ballot: CarriedVoterState | null;
-  /** The sender's membership and evaluator both read short heartbeats. Earlier releases omit the field. */
+  /** The sender asks for short heartbeats. */
   readonly readsShort?: boolean | undefined;
   /** Present in a short heartbeat, whose `ballot` has the text of the short form. */
   readonly short?: { readonly isUrgent: boolean; readonly rest: readonly RingRest[] } | undefined;

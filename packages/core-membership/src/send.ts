@@ -57,8 +57,7 @@ function send(
   goodbye = false,
 ): void {
   const heartbeat = compose(state, nowUs, message?.ballot ?? null, goodbye);
-  const short =
-    message?.short === undefined ? null : shortHeartbeatsOf(state, heartbeat, message.ballot, message.short);
+  const short = message === null ? null : shortHeartbeatsOf(state, heartbeat, message.ballot, message.short);
   effects.push({ kind: "send", heartbeat, short });
   state.counters.heartbeats_sent += 1;
   state.lastSentUs = nowUs;
@@ -110,7 +109,6 @@ function takeVoterState(context: StepContext, message: VoterStateMessage): void 
   state.storedConfig = voterState.stored;
   state.lastVoterStateUs = nowUs;
   state.isEvaluatorLeaving = voterState.leaving;
-  state.isShortFormKnown = message.short !== undefined;
   refill(context);
   if (state.budget.tokens > 0) return send(context, message);
   state.waitingVoterState = message;

@@ -5,12 +5,12 @@ import { TIMEOUT_MULTIPLIER_MAX } from "./own-health.ts";
 import type { MembershipState } from "./state.ts";
 
 /**
- * Whether this node asks for short heartbeats. An evaluator that has fallen silent may be replaced by that of an
- * earlier release, which as master waits for voter states before it sends one.
+ * Whether this node asks for short heartbeats. It does not while its evaluator is silent, because the next evaluator
+ * may have lost the view, which a short voter state only names.
  */
 export function readsShort(state: MembershipState, nowUs: number): boolean {
-  const { isShortFormKnown, lastVoterStateUs, config } = state;
-  return isShortFormKnown && lastVoterStateUs !== null && nowUs - lastVoterStateUs <= config.timing.onTimeUs;
+  const { lastVoterStateUs, config } = state;
+  return lastVoterStateUs !== null && nowUs - lastVoterStateUs <= config.timing.onTimeUs;
 }
 
 /** The short heartbeats for the joined peers that ask for them and know the view. Null if there is no such peer. */

@@ -120,8 +120,6 @@ export interface MembershipState {
   /** When the local evaluator's newest voter state arrived, and whether it shows this node as leaving. */
   readonly lastVoterStateUs: number | null;
   readonly isEvaluatorLeaving: boolean;
-  /** Whether the local evaluator is of a release that knows the short form. */
-  readonly isShortFormKnown: boolean;
   /** The short voter states that have not been passed on to the evaluator yet, oldest first. */
   readonly batch: readonly HeardShort[];
   readonly lastSentUs: number;

@@ -80,7 +80,6 @@ export function startMembership(options: StartOptions): StepResult<MembershipSta
     newestOwnVoterState: null,
     lastVoterStateUs: null,
     isEvaluatorLeaving: false,
-    isShortFormKnown: false,
     batch: [],
     lastSentUs: nowUs - config.timing.tokenUs,
     lastProbedUs: nowUs - config.timing.tokenUs,

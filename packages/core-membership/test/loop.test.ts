@@ -1,7 +1,7 @@
 import type { NodeId } from "@quorate/contracts";
 import { beforeEach, expect, it } from "vitest";
 import { type Heartbeat, type MembershipInput, MembershipLoop, type MembershipDeps } from "../src/index.ts";
-import { voterStateOf, bootOf, configOf, T } from "./world.ts";
+import { NO_SHORT_FORM, voterStateOf, bootOf, configOf, T } from "./world.ts";
 
 let nowUs: number;
 /** The callbacks that wait for the sockets to be read. */
@@ -53,7 +53,12 @@ class Member {
   }
 
   vote(): void {
-    this.loop.input({ kind: "ballot", stampUs: nowUs, ballot: voterStateOf(this.node, nowUs) });
+    this.loop.input({
+      kind: "ballot",
+      short: NO_SHORT_FORM,
+      stampUs: nowUs,
+      ballot: voterStateOf(this.node, nowUs),
+    });
   }
 
   get ticks(): number[] {

@@ -9,7 +9,7 @@ function settled(way: number, isShort: boolean, silent: readonly number[] = [], 
   const world = new World(nodes, way === PROBES ? [0] : [0, 1], true);
   const device = "vmbr0";
   for (const node of world.nodes) {
-    if (isShort) world.knowShortForm.add(node);
+    if (isShort) world.shareView.add(node);
     const observed = way === PROBES ? { device, address: `fe80::${node}` } : { device, ring: way };
     if (!silent.includes(node)) world.input(node, { kind: "observes", observes: [observed] });
   }
@@ -92,7 +92,7 @@ describe.each([
     expect(world.effectsOf(1, "reach-changed")).toEqual([]);
   });
 
-  it("is unknown, and never unreachable, for a host that does not report it, as in an earlier release", () => {
+  it("is unknown, and never unreachable, for a host that does not report it", () => {
     const world = settled(way, isShort, [3]);
     cutPort(world, 3, ["in", "out"]);
     world.run(3 * T);

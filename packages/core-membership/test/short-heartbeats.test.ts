@@ -1,15 +1,15 @@
 import { describe, expect, it } from "vitest";
 import { stepMembership } from "../src/index.ts";
-import { configOf, T, World } from "./world.ts";
+import { configOf, T, TICK, World } from "./world.ts";
 
-/** A cluster at rest, in which all but the `old` nodes know the short form. */
-function atRest(hosts: number, old: readonly number[] = []): World {
+/** A cluster at rest, in which all but the `behind` nodes have the same view. */
+function atRest(hosts: number, behind: readonly number[] = []): World {
   const world = new World(
     Array.from({ length: hosts }, (_, index) => index + 1),
     [0],
     true,
   );
-  for (const node of world.nodes) if (!old.includes(node)) world.knowShortForm.add(node);
+  for (const node of world.nodes) if (!behind.includes(node)) world.shareView.add(node);
   world.run(T);
   return world;
 }
@@ -20,7 +20,7 @@ function shortReceivers(world: World, from: number): number[] {
 }
 
 describe("short heartbeats", () => {
-  it("go to the peers that ask for them, and list no third node that is heard on time", () => {
+  it("go to the peers that have the view, and list no third node that is heard on time", () => {
     const world = atRest(4, [3]);
     expect(shortReceivers(world, 1)).toEqual([2, 4]);
     expect(shortReceivers(world, 3)).toEqual([]);
@@ -30,7 +30,7 @@ describe("short heartbeats", () => {
 
   it("list no entry for a ring that has long been silent", () => {
     const world = new World([1, 2, 3], [0, 1], true);
-    for (const node of world.nodes) world.knowShortForm.add(node);
+    for (const node of world.nodes) world.shareView.add(node);
     world.run(T);
     for (const from of [2, 3]) world.cut(from, 1, 1);
     const shared = () => world.effectsOf(1, "send").at(-1)?.short?.shared;
@@ -41,20 +41,28 @@ describe("short heartbeats", () => {
     expect(shared()?.short?.rest.map(({ except }) => except)).toEqual([[], [2, 3]]);
   });
 
-  it("are used with multicast only while all peers ask for them", () => {
+  it("are used with multicast only while all peers have the view", () => {
     const world = atRest(3, [3]);
     world.input(1, { kind: "configured", config: { ...configOf(1, world.nodes), isMulticast: true } });
     world.run(T / 2);
     expect(shortReceivers(world, 1)).toEqual([]);
-    world.knowShortForm.add(3);
+    world.shareView.add(3);
     world.run(T / 2);
     expect(shortReceivers(world, 1)).toEqual([2, 3]);
   });
 
-  it("end when a peer's evaluator is replaced by that of an earlier release", () => {
-    const world = atRest(3);
-    world.knowShortForm.delete(2);
-    world.run(T / 5);
+  it("end when a peer no longer asks for them", () => {
+    const world = new World([1, 2, 3]);
+    for (const node of world.nodes) world.shareView.add(node);
+    const runWithEvaluators = (nodes: number[]) => {
+      for (let elapsedUs = 0; elapsedUs < T; elapsedUs += 2 * TICK) {
+        world.run(2 * TICK);
+        for (const node of nodes) world.vote(node);
+      }
+    };
+    runWithEvaluators([1, 2, 3]);
+    expect(shortReceivers(world, 1)).toEqual([2, 3]);
+    runWithEvaluators([1, 3]);
     expect(shortReceivers(world, 1)).toEqual([3]);
   });
 
@@ -120,7 +128,7 @@ describe("a batch of short voter states", () => {
     world.vote(2);
     world.input(1, { kind: "configured", config: configOf(1, world.nodes) });
     world.vote(3);
-    world.knowShortForm.delete(4);
+    world.shareView.delete(4);
     world.vote(4);
     const kinds = world.host(1).effects.map(({ kind }) => kind);
     expect(kinds).toEqual(["publish-heard-short", "publish-peers", "publish-heard-short", "publish-heard"]);

@@ -1,15 +1,15 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { stepMembership } from "../src/index.ts";
-import { voterStateOf, T, TICK, World } from "./world.ts";
+import { NO_SHORT_FORM, voterStateOf, T, TICK, World } from "./world.ts";
 
 describe("outgoing voter states", () => {
   it("are sent at once in a heartbeat, each only once", () => {
     const world = new World([1, 2]);
     world.run(T);
     const voterState = voterStateOf(1, world.nowUs);
-    world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot: voterState });
-    world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot: voterState });
+    world.input(1, { kind: "ballot", short: NO_SHORT_FORM, stampUs: world.nowUs, ballot: voterState });
+    world.input(1, { kind: "ballot", short: NO_SHORT_FORM, stampUs: world.nowUs, ballot: voterState });
     const heard = world.effectsOf(2, "publish-heard");
     expect(heard.map((effect) => effect.message.ballot)).toEqual([voterState]);
     expect(heard[0]?.message.receivedAtUs).toBe(world.nowUs);
@@ -43,10 +43,20 @@ describe("outgoing voter states", () => {
     const world = new World([1, 2]);
     world.run(T);
     const voterState = voterStateOf(1, world.nowUs);
-    world.input(1, { kind: "ballot", stampUs: world.nowUs - T / 5 - 1, ballot: voterState });
-    world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot: voterStateOf(2, world.nowUs) });
+    world.input(1, {
+      kind: "ballot",
+      short: NO_SHORT_FORM,
+      stampUs: world.nowUs - T / 5 - 1,
+      ballot: voterState,
+    });
+    world.input(1, {
+      kind: "ballot",
+      short: NO_SHORT_FORM,
+      stampUs: world.nowUs,
+      ballot: voterStateOf(2, world.nowUs),
+    });
     const otherBoot = { ...voterState, name: { ...voterState.name, bootId: "f".repeat(16) } };
-    world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot: otherBoot });
+    world.input(1, { kind: "ballot", short: NO_SHORT_FORM, stampUs: world.nowUs, ballot: otherBoot });
     const { counters } = world.host(1).state;
     expect([counters.ballots_dropped_stale, counters.ballots_refused]).toEqual([1, 2]);
     expect(world.effectsOf(2, "publish-heard")).toEqual([]);
@@ -58,7 +68,7 @@ describe("outgoing voter states", () => {
     const from = world.wire.length;
     for (let count = 1; count <= 200; count += 1) {
       const voterState = voterStateOf(1, world.nowUs + count);
-      world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot: voterState });
+      world.input(1, { kind: "ballot", short: NO_SHORT_FORM, stampUs: world.nowUs, ballot: voterState });
     }
     expect(world.wire.length - from).toBeLessThanOrEqual(10);
     const lastAtUs = world.nowUs + 200;
@@ -71,6 +81,7 @@ describe("outgoing voter states", () => {
     const stored = { term: 3, version: 7, digest: "b".repeat(64) };
     world.input(1, {
       kind: "ballot",
+      short: NO_SHORT_FORM,
       stampUs: world.nowUs,
       ballot: voterStateOf(1, world.nowUs, { stored }),
     });
@@ -93,6 +104,7 @@ describe("incoming voter states", () => {
           world.run(TICK);
           world.input(1, {
             kind: "ballot",
+            short: NO_SHORT_FORM,
             stampUs: world.nowUs,
             ballot: voterStateOf(1, world.nowUs),
           });
@@ -133,7 +145,12 @@ describe("leaving", () => {
     const atUs = world.nowUs + 1;
     const notified = stepMembership(
       state,
-      { kind: "ballot", stampUs: atUs, ballot: voterStateOf(1, atUs, { leaving: true }) },
+      {
+        kind: "ballot",
+        short: NO_SHORT_FORM,
+        stampUs: atUs,
+        ballot: voterStateOf(1, atUs, { leaving: true }),
+      },
       atUs,
     );
     const stopped = stepMembership(notified.state, { kind: "leave" }, atUs);

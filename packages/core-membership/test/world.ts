@@ -39,6 +39,9 @@ export function configOf(
   };
 }
 
+/** The short form of an evaluator whose peers all need the whole voter state. */
+export const NO_SHORT_FORM = { text: "", isUrgent: false, echoes: [] };
+
 export function voterStateOf(node: NodeId, atUs: number, more: Partial<VoterState> = {}): CarriedVoterState {
   return carryVoterState({
     node,
@@ -58,6 +61,7 @@ export function voterStateOf(node: NodeId, atUs: number, more: Partial<VoterStat
     committed: null,
     able: { ok: true, code: receivedCode("able"), message: "able" },
     amnesic: false,
+    votesSince: [1, 1],
     leaving: false,
     echoes: [],
     ...more,
@@ -98,8 +102,8 @@ export class World {
   readonly nodes: readonly NodeId[];
   readonly rings: readonly number[];
   readonly ballots: boolean;
-  /** The nodes whose evaluator knows the short form. */
-  readonly knowShortForm = new Set<NodeId>();
+  /** The nodes that have the same view, and so send each other the short form. */
+  readonly shareView = new Set<NodeId>();
 
   constructor(nodes: readonly NodeId[], rings: readonly number[] = [0], voterStates = false) {
     this.nodes = nodes;
@@ -236,9 +240,9 @@ export class World {
   /** Gives a node a new voter state from its evaluator. */
   vote(node: NodeId, isUrgent = false): void {
     const echoes = this.nodes
-      .filter((each) => each !== node)
+      .filter((each) => each !== node && this.shareView.has(node) && this.shareView.has(each))
       .map((each) => ({ node: each, text: `for ${each}` }));
-    const short = this.knowShortForm.has(node) ? { text: "short", isUrgent, echoes } : undefined;
+    const short = { text: "short", isUrgent, echoes };
     this.input(node, { kind: "ballot", stampUs: this.nowUs, ballot: voterStateOf(node, this.nowUs), short });
   }
 

@@ -99,9 +99,8 @@ function electorateRefOf(
   voters: Voters,
   master?: VoterState,
 ): ConfigRef {
-  const [term, version] = master?.votesSince ?? [];
-  if (term === undefined || version === undefined)
-    return sameElectorate(voters, before) ? electorateRef : ref;
+  if (master === undefined) return sameElectorate(voters, before) ? electorateRef : ref;
+  const [term, version] = master.votesSince;
   // Only term and version are ever compared, so the digest does not matter.
   const since = { ...ref, term, version };
   if (compareConfigRefs(since, ref) > 0) return ref;

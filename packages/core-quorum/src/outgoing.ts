@@ -121,8 +121,8 @@ export function isSameVoterState(voterState: VoterState, last: VoterState): bool
     isSameJson(voterState.clean, last.clean) &&
     isSameJson(voterState.stored, last.stored) &&
     isSameJson(voterState.committed, last.committed) &&
-    voterState.votesSince?.[0] === last.votesSince?.[0] &&
-    voterState.votesSince?.[1] === last.votesSince?.[1] &&
+    voterState.votesSince[0] === last.votesSince[0] &&
+    voterState.votesSince[1] === last.votesSince[1] &&
     (voterState.other === undefined || isSameJson(voterState.other, last.other)) &&
     (voterState.jointWith === undefined || isSameJson(voterState.jointWith, last.jointWith))
   );

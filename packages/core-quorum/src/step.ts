@@ -210,7 +210,7 @@ function withStatesOf(known: QuorumState["peerStates"], { peers }: Extract<Quoru
 function takeVoterState(
   state: QuorumState,
   voterState: VoterState,
-  { receivedAtUs, stateSinceUs = 0 }: Receipt,
+  { receivedAtUs, stateSinceUs }: Receipt,
   nowUs: number,
   reasons: ReceivedReason[],
 ): boolean {

@@ -34,7 +34,7 @@ describe("a handover", () => {
     cluster.run(20);
     expect(cluster.masters()).toEqual([]);
     if (release === undefined) throw new Error("nothing sent");
-    cluster.give(2, { kind: "heard", ballot: release, receivedAtUs: cluster.nowUs });
+    cluster.give(2, { kind: "heard", ballot: release, receivedAtUs: cluster.nowUs, stateSinceUs: 0 });
     expect(cluster.codes(2).at(-1)).toBe("VOTED");
     expect(cluster.runUntil(() => cluster.masters()[0] === 8, 100)).toBeLessThanOrEqual(5);
   });

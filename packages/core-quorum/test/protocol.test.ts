@@ -1,4 +1,4 @@
-import { type VoterState, compareConfigRefs } from "@quorate/contracts";
+import { compareConfigRefs } from "@quorate/contracts";
 import { describe, expect, test } from "vitest";
 import { amnesicState } from "../src/index.ts";
 import { buildQuorumMessage } from "../src/outgoing.ts";
@@ -95,7 +95,12 @@ describe("election", () => {
       const name = { ...asking.name, atUs: cluster.nowUs };
       const preVote = { term: cluster.core(2).durable.term + 1 };
       cluster.core(2).mayStandSinceUs = cluster.nowUs - microseconds;
-      cluster.give(2, { kind: "heard", ballot: { ...asking, name, preVote }, receivedAtUs: cluster.nowUs });
+      cluster.give(2, {
+        kind: "heard",
+        ballot: { ...asking, name, preVote },
+        receivedAtUs: cluster.nowUs,
+        stateSinceUs: 0,
+      });
       return cluster.core(2).preVoteFor?.node ?? null;
     };
     expect(answerAfter(0)).toBeNull();
@@ -391,22 +396,6 @@ describe("changes of the votes", () => {
     cluster.run(4000);
     expect(cluster.masters()).toEqual([]);
   });
-
-  test("a master of an earlier release, which does not report its electorates, is followed as before", () => {
-    const cluster = withOneChangeMissed();
-    const back = makeConfig(three, 3);
-    cluster.member(8).deafTo = new Set([2, 4]);
-    cluster.store(4, 4, back);
-    cluster.run(100);
-    const {
-      votesSince: _since,
-      jointWith: _joint,
-      ...voterState
-    } = cluster.member(4).ballots.at(-1) as VoterState;
-    cluster.give(8, { kind: "heard", ballot: voterState, receivedAtUs: cluster.nowUs });
-    cluster.store(8, 4, back);
-    expect(cluster.core(8).durable).toMatchObject({ stored: { version: 3 }, jointWith: [] });
-  });
 });
 
 describe("voter states", () => {
@@ -415,7 +404,8 @@ describe("voter states", () => {
     const { ballots: voterStates } = cluster.member(4);
     const [old] = voterStates.slice(-5);
     const before = cluster.core(2).promiseUntilUs;
-    if (old !== undefined) cluster.give(2, { kind: "heard", ballot: old, receivedAtUs: cluster.nowUs });
+    if (old !== undefined)
+      cluster.give(2, { kind: "heard", ballot: old, receivedAtUs: cluster.nowUs, stateSinceUs: 0 });
     expect(cluster.core(2).promiseUntilUs).toBe(before);
   });
 

@@ -91,6 +91,7 @@ describe("regressions", () => {
       kind: "heard",
       ballot: { ...voterState, name, term: term + 4, follows: 2 },
       receivedAtUs: cluster.nowUs,
+      stateSinceUs: 0,
     });
     expect(cluster.core(1).durable.term).toBe(term + 5);
     const sent = buildQuorumMessage(cluster.core(1), cluster.nowUs);
@@ -119,6 +120,7 @@ describe("regressions", () => {
         kind: "heard",
         ballot: { ...old, name, committed: refOf(config, term), stored: refOf(config, term) },
         receivedAtUs: cluster.nowUs,
+        stateSinceUs: 0,
       });
       cluster.give(3, { kind: "stored", ref: refOf(config, term), from: 1, config });
       cluster.run(50);
@@ -271,7 +273,12 @@ describe("regressions", () => {
       stored,
     };
     const heard = (more: Partial<typeof sent>) =>
-      cluster.give(2, { kind: "heard", ballot: { ...voterState, ...more }, receivedAtUs: cluster.nowUs });
+      cluster.give(2, {
+        kind: "heard",
+        ballot: { ...voterState, ...more },
+        receivedAtUs: cluster.nowUs,
+        stateSinceUs: 0,
+      });
     heard({ master: false, stored: sent.stored });
     expect(cluster.core(2).durable.follows).toBe(1);
     heard({ name: { ...voterState.name, atUs: 2 } });
@@ -287,7 +294,7 @@ describe("regressions", () => {
     if (sent === null) throw new Error("node 3 has said nothing");
     const bootOf3 = () => cluster.core(2).peers.get(3)?.ballot.name.bootId;
     const recorded = { ...sent, name: { bootId: "f".repeat(16), atUs: 1 }, echoes: [] };
-    cluster.give(2, { kind: "heard", ballot: recorded, receivedAtUs: cluster.nowUs });
+    cluster.give(2, { kind: "heard", ballot: recorded, receivedAtUs: cluster.nowUs, stateSinceUs: 0 });
     cluster.run(500);
     expect(bootOf3()).toBe(recorded.name.bootId);
     cluster.run(2000);

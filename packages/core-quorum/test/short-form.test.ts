@@ -36,7 +36,11 @@ it("ignores a short voter state that names an unknown view, and takes the rest o
   if (fromMaster === undefined || fromSlave === undefined) throw new Error("no voter state");
   const before = cluster.core(2);
   const newer = { ...fromMaster, view: { ...fromMaster.view, number: fromMaster.view.number + 1 } };
-  const heard = [newer, fromSlave].map((short) => ({ ballot: short, receivedAtUs: cluster.nowUs }));
+  const heard = [newer, fromSlave].map((short) => ({
+    ballot: short,
+    receivedAtUs: cluster.nowUs,
+    stateSinceUs: 0,
+  }));
   cluster.give(2, { kind: "heard-short", heard });
   const { durable, peers } = cluster.core(2);
   expect(durable.view).toBe(before.durable.view);

@@ -265,8 +265,11 @@ export class TestCluster {
     const receivedAtUs = this.nowUs;
     if (isShort) {
       this.shortCount += 1;
-      this.give(to, { kind: "heard-short", heard: [{ ballot: shortFormFor(voterState, to), receivedAtUs }] });
-    } else this.give(to, { kind: "heard", ballot: voterState, receivedAtUs });
+      this.give(to, {
+        kind: "heard-short",
+        heard: [{ ballot: shortFormFor(voterState, to), receivedAtUs, stateSinceUs: 0 }],
+      });
+    } else this.give(to, { kind: "heard", ballot: voterState, receivedAtUs, stateSinceUs: 0 });
   }
 
   private isBusy(member: Member): boolean {

@@ -240,7 +240,7 @@ describe("two hosts without a third vote", () => {
     expect(cluster.core(2).committed).toBeNull();
   });
 
-  it("a host never decides without one of an earlier release, which does not know these rules", () => {
+  it("a host never decides without one that has not confirmed these rules", () => {
     const cluster = new TestCluster(NODES);
     cluster.start();
     cluster.runUntil(() => cluster.masters()[0] === 1, 4000);

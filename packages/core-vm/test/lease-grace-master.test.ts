@@ -60,6 +60,19 @@ describe("the lease grace", () => {
     expect(reasons).toMatchObject([{ facts: { nodes: "4" } }]);
   });
 
+  it("ends when a host rejoins with a release before 1.1.0, which as master would not wait for it", () => {
+    const granted = { ...table(0), defaultUs: 8_509_803 };
+    const master = cluster({ epoch: 1, granted }, { relocateAfterUs: 10 * SECOND_US });
+    expect(master.graces).toEqual([]);
+    report(master, 3, { features: ["cluster-records", "replicated-disks"] });
+    master.advance(ALL, 70 * SECOND_US);
+    expect(master.graces[0]).toEqual({ epoch: 2, granted: NONE, earlier: granted });
+    const reasons = master.recorded.filter(({ code }) => code === "VM_NO_LEASE_GRACE");
+    expect(reasons).toMatchObject([
+      { message: expect.stringContaining("node 3 runs a release before 1.1.0") },
+    ]);
+  });
+
   it("does not delay the start that relocate_after allows", () => {
     const granted = { ...table(0), defaultUs: 8_509_803 };
     const master = cluster({ epoch: 1, granted }, { relocateAfterUs: 10 * SECOND_US });

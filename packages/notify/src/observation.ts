@@ -48,6 +48,7 @@ const OF_CLUSTER = codes(
   "storage_gone",
   "storage_low",
   "host_lacks",
+  "release_unsupported",
   "leftover_definition",
   "disk_conflict",
   "disk_unprepared",

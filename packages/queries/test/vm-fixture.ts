@@ -1,5 +1,11 @@
 import type { KnownVms } from "../src/index.ts";
-import type { ReplicatedVm, VmRecord, VmReport } from "@quorate/contracts";
+import {
+  type ReplicatedVm,
+  SAFE_DEFAULTS,
+  VM_FEATURES,
+  type VmRecord,
+  type VmReport,
+} from "@quorate/contracts";
 
 export const GIVEN = { term: 3, number: 100 };
 
@@ -40,6 +46,7 @@ export function report(node: number, records: VmRecord[], running: string[] = []
     memoryMib: 1000,
     vcpus: 4,
     storageGone: [],
+    features: VM_FEATURES.filter((feature) => feature !== SAFE_DEFAULTS),
   };
 }
 

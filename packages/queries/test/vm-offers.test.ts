@@ -1,7 +1,7 @@
-import { type OfferSummary, receivedCode, type VmReport } from "@quorate/contracts";
+import { type OfferSummary, receivedCode, VM_FEATURES, type VmReport } from "@quorate/contracts";
 import { expect, it } from "vitest";
 import { type KnownVms, vmLines, relocatable } from "../src/index.ts";
-import { hostsThatLack } from "../src/status/vms.ts";
+import { hostsThatLack, unsupportedHosts } from "../src/status/vms.ts";
 import { withUpgradeWarnings } from "../src/status/upgrade-warnings.ts";
 
 const PLACEMENT = { term: 1, number: 1 };
@@ -48,6 +48,23 @@ it("a host that lacks something degrades the cluster", () => {
     { code: "host_lacks", facts: { nodes: "4", remedy: "Create it." } },
   ]);
   expect(problems(known(unchecked(4)))).toEqual([]);
+});
+
+it("a live host with a release before 1.1.0 degrades the cluster", () => {
+  const features = new Map([
+    [2, [...VM_FEATURES]],
+    [4, VM_FEATURES.slice(0, -1)],
+    [8, ["cluster-records"]],
+  ]);
+  const reports = known({}).reports.map((each) => ({ ...each, features: features.get(each.node) }));
+  const problems = (silent: number[]) =>
+    unsupportedHosts({
+      value: { own: { ...known({}), reports, silent }, master: null },
+      problem: "",
+      ageMs: 0,
+    });
+  expect(problems([])).toMatchObject([{ code: "release_unsupported", facts: { node: 8 } }]);
+  expect(problems([8])).toEqual([]);
 });
 
 it("a problem that an older version did not detect is a warning while any live host reports an upgrade", () => {

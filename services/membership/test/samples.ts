@@ -35,6 +35,7 @@ export function voterStateOf(
     committed: null,
     able: { ok: true, code: receivedCode("able"), message: "This node could serve." },
     amnesic: false,
+    votesSince: [1, 1],
     leaving: false,
     echoes: voters.map((voter) => ({
       node: voter,

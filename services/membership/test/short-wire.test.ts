@@ -56,7 +56,7 @@ describe.each([{ isMulticast: false }, { isMulticast: true }])(
 );
 
 describe("short heartbeats", () => {
-  it("leave the other peers the whole one, in the envelope that earlier releases accept", () => {
+  it("leave the other peers the whole one, in the envelope of a whole heartbeat", () => {
     const { heartbeat, datagramFor } = prepare([2]);
     expect(openedBy(3, datagramFor(3))).toEqual(heartbeat);
     expect(datagramFor(3).readUInt8(6)).toBeLessThanOrEqual(1);

@@ -46,6 +46,7 @@ function vote(leaving: boolean): void {
   bus.publishLocal("ballot", {
     stampUs: nowUs,
     ballot: { ...voterState, name: { bootId: bootId(), atUs: nowUs } },
+    short: { text: "", isUrgent: false, echoes: [] },
   });
 }
 

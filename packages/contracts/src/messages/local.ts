@@ -25,8 +25,8 @@ export const VoterStateMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
   /** The voter state. */
   ballot: CarriedVoterStateSchema,
-  /** Present if this evaluator also reads the short form. Earlier releases omit it. */
-  short: CarriedShortFormSchema.optional(),
+  /** The same voter state in the short form, for the peers that have the sender's view. */
+  short: CarriedShortFormSchema,
 });
 export type VoterStateMessage = z.infer<typeof VoterStateMessageSchema>;
 
@@ -40,8 +40,8 @@ export const HeardMessageSchema = z.object({
   from: NodeIdSchema,
   /** The voter state. */
   ballot: CarriedVoterStateSchema,
-  /** The sender's `sinceUs`, as in the last membership status. It reveals a lost status. Older releases omit it. */
-  stateSinceUs: MicrosecondsSchema.optional(),
+  /** The sender's `sinceUs`, as in the last membership status. It reveals a lost status. */
+  stateSinceUs: MicrosecondsSchema,
 });
 export type HeardMessage = z.infer<typeof HeardMessageSchema>;
 
@@ -53,7 +53,7 @@ export const HeardShortMessageSchema = z.object({
       receivedAtUs: MicrosecondsSchema,
       ballot: CarriedVoterStateSchema,
       echo: EchoTextSchema,
-      stateSinceUs: MicrosecondsSchema.optional(),
+      stateSinceUs: MicrosecondsSchema,
     }),
   ),
 });

@@ -127,10 +127,9 @@ export const VoterStateSchema = z.object({
   other: OtherHostSchema.optional(),
   /**
    * The term and version of the last config revision, up to `stored`, that changed the voters, their votes or the
-   * token. A node needs it when it stores `stored` without the revisions before it (docs/adr/0009). Earlier releases
-   * omit it.
+   * token. A node needs it when it stores `stored` without the revisions before it (docs/adr/0009).
    */
-  votesSince: z.tuple([TermSchema, z.int().min(0)]).optional(),
+  votesSince: z.tuple([TermSchema, z.int().min(0)]),
   /**
    * Earlier sets of voters whose quorum is still required beside that of `stored`, for the same purpose. Absent means
    * none.

@@ -114,6 +114,11 @@ export const STATUS_FINDINGS = {
     rule: "A host lacks something that a VM which should run needs, such as a bridge, a secret or an emulator.",
     otherwise: "It ends when the host has it, or no such VM needs it any more.",
   },
+  release_unsupported: {
+    weight: "notable",
+    rule: "A host that was down during the upgrade has rejoined with a release before 1.1.0.",
+    otherwise: "It ends when that host runs 1.1.0 or later, or is stopped.",
+  },
   leftover_definition: {
     weight: "notable",
     rule: "A host's libvirt has a definition of a managed VM with autostart, a saved state, or other memory, CPUs, disks or NICs. Quorate does not use it.",

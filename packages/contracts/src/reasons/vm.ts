@@ -47,8 +47,9 @@ export const VM_DECISIONS = {
   },
   VM_NO_LEASE_GRACE: {
     weight: "notable",
-    rule: "VMs outlast their host's lease only if every listed host has reported its version, because any host may become master and must then wait for them.",
-    otherwise: "Once that host has reported or is removed, they run on for most of `relocate_after`.",
+    rule: "VMs outlast their host's lease only if every listed host has reported version 1.1.0 or later, because any host may become master and must then wait for them.",
+    otherwise:
+      "Once that host has reported such a version or is removed, they run on for most of `relocate_after`.",
   },
   VM_LEASE_LAPSED: {
     weight: "important",

@@ -7,9 +7,13 @@ import { z } from "zod";
  */
 export const SAFE_DEFAULTS = "safe-defaults";
 
+/** No release before 1.1.0 announces this name. */
+const NEW_IN_1_1_0 = "lease-grace";
+
 /**
- * What a report and the package announce. This version reads only `SAFE_DEFAULTS`. 1.1.0 looks for all the other names,
- * and treats a host that lacks one as too old for the cluster's records, the lease grace or a VM's storage.
+ * What a report and the package announce. This version reads only `SAFE_DEFAULTS` and `NEW_IN_1_1_0`. 1.1.0 looks for
+ * all but `SAFE_DEFAULTS`, and treats a host that lacks one as too old for the cluster's records, the lease grace
+ * or a VM's storage.
  */
 export const VM_FEATURES = [
   "cluster-records",
@@ -30,7 +34,7 @@ export const VM_FEATURES = [
   "disk-holds",
   "vm-release",
   "migration-relay",
-  "lease-grace",
+  NEW_IN_1_1_0,
   "paused-migration",
   SAFE_DEFAULTS,
 ] as const;
@@ -57,7 +61,17 @@ export function hasSafeDefaults(report: Announcement | undefined): boolean {
   return report?.features?.includes(SAFE_DEFAULTS) === true;
 }
 
-/** Whether the host has reported that it runs 1.1.0. Like `hasSafeDefaults`, it is false for a host without a report. */
+/** Whether the host has reported that it runs 1.1.0 or older. Like `hasSafeDefaults`, it is false for a host without a report. */
 export function isPreviousRelease(report: Announcement | undefined): boolean {
   return report !== undefined && !hasSafeDefaults(report);
 }
+
+/**
+ * Whether the host has reported a release before 1.1.0. The package refuses to install beside such a host, but cannot see
+ * one that is down, which may rejoin later.
+ */
+export function isUnsupportedRelease(report: Announcement | undefined): boolean {
+  return report !== undefined && report.features?.includes(NEW_IN_1_1_0) !== true;
+}
+
+export const UNSUPPORTED_RELEASE_REMEDY = "Upgrade that host to 1.1.0 first, and then to this version.";

@@ -3,18 +3,24 @@ import { z } from "zod";
 import { NodeIdSchema, WatchdogConfigSchema } from "../cluster-config.ts";
 import { PlacementNameSchema, UnprotectedMarkSchema, VmIdSchema, VmRecordSchema } from "./record.ts";
 
-/** The file that holds a host's inventory. */
-export const VmInventoryFileSchema = z.object({
+const VmInventorySchema = z.object({
   records: z.array(VmRecordSchema),
   marks: z.array(UnprotectedMarkSchema).optional(),
-  /** Up to 1.1.0, the records of forgotten VMs with blanks in their names were stored here. They are read as `records`. */
-  forgotten: z.array(VmRecordSchema).optional(),
   /** The targets of live migrations that have no record yet. */
   arrivals: z.array(z.object({ vm: VmIdSchema, placement: PlacementNameSchema })).optional(),
   /** Every VM that relies on the armed watchdog has a record in this file. */
   coversWatchdog: z.boolean().optional(),
 });
-export type VmInventory = z.infer<typeof VmInventoryFileSchema>;
+export type VmInventory = z.infer<typeof VmInventorySchema>;
+
+/** The file that holds a host's inventory. */
+export const VmInventoryFileSchema = VmInventorySchema.extend({
+  /** Up to 1.1.0, the records of forgotten VMs with blanks in their names were stored apart. */
+  forgotten: z.array(VmRecordSchema).default([]),
+}).transform(
+  ({ records, forgotten, ...rest }): VmInventory => ({ records: [...records, ...forgotten], ...rest }),
+);
+
 /** The file `life.state`, which counts the incarnations of the failover-actuator. */
 export const VmIncarnationFileSchema = z.object({
   incarnation: z.int().min(0),

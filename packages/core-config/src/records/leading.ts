@@ -20,9 +20,7 @@ import { compareRecordsRefs, sameRecordsRef, withDelta } from "./table.ts";
 export const RETRY_US = 100_000;
 /** Hosts that are up to date are polled this often, in case one has lost its file. */
 const REFRESH_US = 15_000_000;
-/**
- * The retry interval for a host outside the view, which is probably dead, or one that probably runs an earlier release.
- */
+/** The retry interval for a host outside the view, which is probably dead, and for all hosts while no records exist. */
 const SLOW_RETRY_US = 2_000_000;
 
 const UNASKED: Peer = {
@@ -115,8 +113,8 @@ function read(context: MasterContext): void {
 }
 
 /**
- * Whether a host that will yet answer may have a table that this one has missed. A host of an earlier release never answers,
- * so one whose request has failed is not waited for.
+ * Whether a host that will yet answer may have a table that this one has missed. A host whose request has failed is not
+ * waited for, because a cluster that has no records yet must start its VMs without a dead host.
  */
 function mayFindRecords(context: Master): boolean {
   const { hosts, members, quorumVotes } = context.cluster;
@@ -136,8 +134,8 @@ function mayHaveMissedRecords(context: Master): boolean {
 }
 
 /**
- * Whether a master that has found no records has only presumed that members do not answer because they run an earlier
- * release. Their config-distributors may be down instead, which the failover-actuator can tell from their reports.
+ * Whether a master that has found no records has yet to read a member, whose config-distributor may be restarting. The
+ * failover-actuator then reads again before it places a VM.
  */
 export function isUnsureOfUnused(state: RecordsState): boolean {
   const { leading, cluster } = state;

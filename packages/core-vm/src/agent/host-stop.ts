@@ -7,10 +7,7 @@ import { activeVms } from "./idle.ts";
 
 /** The process that stops this host repeats its request. If it has not done so for this long, the stop is abandoned. */
 const STOP_REQUEST_TTL_US = 10_000_000;
-/**
- * For this many tokens the host waits for a master to acknowledge the stop. The master may be changing, or run an older
- * version.
- */
+/** For this many tokens the host waits for a master to acknowledge the stop, because the master may be changing. */
 const ACKNOWLEDGE_TOKENS = 5;
 /** The time reserved after the guest has ended, to close its gate, reset its connections and store its record. */
 const AFTER_GUEST_US = 3_000_000;

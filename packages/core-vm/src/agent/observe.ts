@@ -179,8 +179,8 @@ function takeState(
   const { vm, instance, record } = facts;
   if (instance === null) {
     if (record === null) return;
-    // A pause by an earlier incarnation is not held, so this one resumes it. The same goes for the record of an older
-    // version, which lacks `suspended` and treated every pause as its own.
+    // A pause by an earlier incarnation is not held, so this one resumes it. The same goes for the record of a release
+    // before 1.1.0 that lacks `suspended`, because such a release treated every pause as its own.
     const held = isHeld === true && (record.suspended === false || condition !== undefined);
     facts.instance = { state: seen, placement: record.placement, sinceUs: nowUs, held };
     facts.destroyed = false;

@@ -2,7 +2,13 @@
  * Keeps the committed lease grace equal to what `relocate_after` allows (ADR 94). Shortening the grace takes two
  * commits. The first sends the shorter grace to the hosts. Once they have confirmed it, the second lets masters rely on it.
  */
-import { type GraceTable, isSameJson, type LeaseGrace, type NodeId } from "@quorate/contracts";
+import {
+  type GraceTable,
+  isSameJson,
+  isUnsupportedRelease,
+  type LeaseGrace,
+  type NodeId,
+} from "@quorate/contracts";
 import { waitsUntil, wakeAt } from "@quorate/core-step";
 import { graceFor, longerOf, NO_GRACE } from "../lease-grace.ts";
 import { graceEndUs, hasGraceEnded, isGraceKnown } from "./lease-grace.ts";
@@ -33,11 +39,15 @@ function explainMissingGrace(context: RelocatorContext, granted: GraceTable): vo
   const { state, masterState, known } = context;
   const { config } = state;
   if (masterState.isGraceExplained === true || known.names.length === 0) return;
-  const nodes = config.nodes.filter((node) => !isKnownHost(context, node, granted));
+  const nodes = config.nodes.filter((node) => !respectsGrace(context, node, granted));
   if (nodes.length === 0 || graceFor(config.relocateAfterUs, config) === 0) return;
   if (waitsUntil(context, masterState.sinceUs + EXPLAIN_AFTER_US)) return;
   masterState.isGraceExplained = true;
-  const causes = nodes.map((node) => `node ${node} has not reported its version yet`);
+  const causes = nodes.map((node) =>
+    state.cluster.reports[node] === undefined
+      ? `node ${node} has not reported its version yet`
+      : `node ${node} runs a release before 1.1.0`,
+  );
   const message = `VMs do not run on through a short outage of their host, because ${causes.join(", and ")}.`;
   context.recordReason("VM_NO_LEASE_GRACE", message, { nodes: nodes.join(" ") });
 }
@@ -63,7 +73,7 @@ function usesNoEarlier(context: RelocatorContext, node: NodeId, epoch: number): 
 
 function wantedTable(context: RelocatorContext, granted: GraceTable): GraceTable {
   const { config } = context.state;
-  if (!config.nodes.every((node) => isKnownHost(context, node, granted))) return NO_GRACE;
+  if (!config.nodes.every((node) => respectsGrace(context, node, granted))) return NO_GRACE;
   const defaultUs = graceFor(config.relocateAfterUs, config);
   const vms = context.known.names.flatMap((vm) => {
     const record = context.known.newest.get(vm)?.record;
@@ -75,7 +85,11 @@ function wantedTable(context: RelocatorContext, granted: GraceTable): GraceTable
   return { nodes: config.nodes, defaultUs, vms: Object.fromEntries(vms) };
 }
 
-/** Whether the host has reported to this process, or to the master that granted the present grace. */
-function isKnownHost({ state }: RelocatorContext, node: NodeId, granted: GraceTable): boolean {
-  return state.cluster.reports[node] !== undefined || granted.nodes.includes(node);
+/**
+ * Any host may become master, and one with a release before 1.1.0 would start a VM that still runs under its grace. A host
+ * that has not reported to this process counts if it had to the master that granted the present grace.
+ */
+function respectsGrace({ state }: RelocatorContext, node: NodeId, granted: GraceTable): boolean {
+  const report = state.cluster.reports[node];
+  return report === undefined ? granted.nodes.includes(node) : !isUnsupportedRelease(report);
 }

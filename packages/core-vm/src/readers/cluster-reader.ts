@@ -1,4 +1,4 @@
-import type { NodeId } from "@quorate/contracts";
+import { isUnsupportedRelease, type NodeId } from "@quorate/contracts";
 import type { VmHostState } from "../agent/state.ts";
 import type { ClusterVms } from "../cluster/cluster-vms.ts";
 import { silentHosts } from "../master/silent-hosts.ts";
@@ -55,9 +55,18 @@ export class ClusterReader {
     return this.#states.relocator().cluster.desired;
   }
 
-  /** The other hosts on the node list from which this process has had no report at all. */
-  unheardHosts(): NodeId[] {
-    return this.nodes.filter((node) => node !== this.node && this.reports[node] === undefined);
+  /** The hosts on the node list that have reported a release before 1.1.0. */
+  unsupportedHosts(): NodeId[] {
+    return this.nodes.filter((node) => isUnsupportedRelease(this.reports[node]));
+  }
+
+  /**
+   * Those, and the other hosts from which this process has had no report at all. Any of them may become master, and start
+   * a VM without the fencing that its release does not know. So no VM begins to rely on such fencing meanwhile.
+   */
+  possiblyUnsupportedHosts(): NodeId[] {
+    const isUnheard = (node: NodeId) => node !== this.node && this.reports[node] === undefined;
+    return this.nodes.filter((node) => isUnheard(node) || isUnsupportedRelease(this.reports[node]));
   }
 
   /** Returns the hosts whose last report is too old to show what runs there. */

@@ -1,13 +1,15 @@
-import type {
-  NodeId,
-  InstanceReport,
-  LeaseGrace,
-  PlacementName,
-  ReceivedReason,
-  VmOrder,
-  VmRecord,
-  VmReport,
-  VmAssignment,
+import {
+  type InstanceReport,
+  type LeaseGrace,
+  type NodeId,
+  type PlacementName,
+  type ReceivedReason,
+  SAFE_DEFAULTS,
+  VM_FEATURES,
+  type VmAssignment,
+  type VmOrder,
+  type VmRecord,
+  type VmReport,
 } from "@quorate/contracts";
 import {
   createRelocatorState,
@@ -189,6 +191,7 @@ export function emptyReport(node: NodeId): VmReport {
     memoryMib: 1000,
     vcpus: 4,
     storageGone: [],
+    features: VM_FEATURES.filter((feature) => feature !== SAFE_DEFAULTS),
   };
 }
 

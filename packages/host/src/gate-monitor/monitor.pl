@@ -89,7 +89,7 @@ sub follow_way_out {
   }
 }
 
-# No version before the gate monitor would ever answer it. Only a steady series of renewals shows such a version, because
+# 1.1.0 has no gate monitor, and would never answer this one. Only a steady series of renewals shows that release, because
 # a failover-actuator also renews just before it connects. With a large token, the gaps are a quarter of a gate's life.
 sub note_foreign_renewal {
   my ($now, $life) = @_;

@@ -1,4 +1,10 @@
-import { type HostRefusal, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
+import {
+  type HostRefusal,
+  QuorateError,
+  quotedForShell,
+  runningDefinition,
+  type VmRecord,
+} from "@quorate/contracts";
 import type { HostResources } from "../hypervisor/host-resources.ts";
 
 /** The kind of a refusal that concerns only a VM's next start. Its running instance can still be live-migrated. */
@@ -31,8 +37,9 @@ export class RejectedDefinitions {
     textOf: (stored: Stored) => Promise<string | null>,
   ): Promise<HostRefusal[]> {
     const checked = all.filter(
-      ({ record: { vm, wanted, started, definition } }) =>
-        wanted !== "undefined" && (suspects.has(vm) || (started?.definition ?? definition) !== definition),
+      ({ record }) =>
+        record.wanted !== "undefined" &&
+        (suspects.has(record.vm) || runningDefinition(record) !== record.definition),
     );
     const digests = new Set(checked.map(({ record }) => record.definition));
     for (const digest of this.#verdicts.keys()) if (!digests.has(digest)) this.#verdicts.delete(digest);

@@ -44,8 +44,8 @@ export class HostStorage {
 
   /**
    * Replaces the definition's marks with what this host finds. A definition without any is returned byte for byte.
-   * `mayMark` tells whether a definition may get its first marks of a kind that `needsAllHosts`, and `before` is the definition that this one replaces. Throws
-   * QuorateError if an image would lose its mark.
+   * `mayMark` tells whether a definition may get its first marks of a kind that `needsAllHosts`, and `before` is the
+   * definition that this one replaces. Throws QuorateError if an image would lose its mark.
    */
   async recognise(
     xml: string,
@@ -252,5 +252,5 @@ function tooEarly(kind: string, images: readonly HostImage[]): string {
   const volumes = hasDevices
     ? " Nor are its logical volumes activated, so it starts only where they are active."
     : "";
-  return `its ${kind} storage is not fenced, because a host has not reported yet.${volumes} Define the VM again once every host is up`;
+  return `its ${kind} storage is not fenced, because a host has not reported version 1.1.0 or later yet.${volumes} Define the VM again once every host is up and has it`;
 }

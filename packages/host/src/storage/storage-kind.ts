@@ -47,7 +47,7 @@ export type StorageConfig = Partial<VmsConfig>;
 /** The part of a kind that only reads and rewrites definitions. `marks` are always this kind's own. */
 export interface StorageKind {
   readonly name: string;
-  /** The cluster's first definition with this kind's marks gets them only once all hosts have reported. */
+  /** The cluster's first definition with this kind's marks gets them only once all hosts are known to fence it. */
   readonly needsAllHosts?: true;
   /** Whether a disk with backing images fails over, provided that all of them are on kinds that say so. */
   readonly fencesBackingChains?: true;

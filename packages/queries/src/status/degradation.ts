@@ -21,6 +21,7 @@ import {
   waitingVms,
   vmProblems,
   unhealthyVms,
+  unsupportedHosts,
 } from "./vms.ts";
 import { lowSpaceProblems } from "./low-space.ts";
 import { plannedAbsence } from "./maintenance.ts";
@@ -126,7 +127,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
   found.push(...degradedReplications(snapshot.machines));
   found.push(...overdueStops(snapshot.machines));
   found.push(...unhealthyVms(snapshot.machines), ...hostsThatLack(snapshot.machines));
-  found.push(...leftoverDefinitions(snapshot.machines));
+  found.push(...leftoverDefinitions(snapshot.machines), ...unsupportedHosts(snapshot.machines));
   for (const { message, facts } of groupProblems(snapshot.machines?.value ?? null))
     add("group_broken", message, facts);
   found.push(...hostRuleProblems(snapshot.machines?.value ?? null));

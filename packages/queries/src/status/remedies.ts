@@ -5,6 +5,7 @@ import {
   quotedForShell,
   type ReasonCode,
   type ReceivedReason,
+  UNSUPPORTED_RELEASE_REMEDY,
 } from "@quorate/contracts";
 
 /** NODE, NAME and PROCESS stand for the problem's facts `node`, `vm` and `service`. */
@@ -162,6 +163,7 @@ const ROWS = [
     remedy: "Check the disks of both hosts, then run `quorate vm verify NAME`.",
   },
   { codes: ["host_lacks"], remedy: "Add what is missing there." },
+  { codes: ["release_unsupported"], remedy: UNSUPPORTED_RELEASE_REMEDY },
   {
     codes: ["storage_gone", "STORAGE_GONE"],
     remedy:

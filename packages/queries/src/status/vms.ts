@@ -1,4 +1,4 @@
-import { type Problem, type ReceivedReason } from "@quorate/contracts";
+import { isUnsupportedRelease, type Problem, type ReceivedReason } from "@quorate/contracts";
 import { isOff } from "../vm/broken-groups.ts";
 import { copyProblemOf, lacksCopyElsewhere } from "../vm/copy-problems.ts";
 import { verificationProblemOf } from "../vm/verification-texts.ts";
@@ -237,6 +237,20 @@ export function hostsThatLack(reply: ServiceReply<VmKnowledge> | null): Problem[
   const { offers } = knowledge.master ?? knowledge.own;
   if (offers === undefined || offers.lacking.length === 0) return [];
   return lackProblems(linesOf(knowledge));
+}
+
+export function unsupportedHosts(reply: ServiceReply<VmKnowledge> | null): Problem[] {
+  if (reply?.value == null) return [];
+  const { own } = reply.value;
+  // The master may be that host, and then passes on only the fields that it knows.
+  const states = new VmStates(own, null);
+  return own.reports
+    .filter((report) => isUnsupportedRelease(report) && states.isCurrent(report))
+    .map(({ node }) => ({
+      code: "release_unsupported",
+      message: `Node ${node} runs a release before 1.1.0, which must not share a cluster with this version.`,
+      facts: { node },
+    }));
 }
 
 export function leftoverDefinitions(reply: ServiceReply<VmKnowledge> | null): Problem[] {

@@ -109,8 +109,8 @@ export const CONFIG_STORE_GUARDS = guards({
     edits: [
       {
         file: CONFIG_STORE,
-        find: "if (term === undefined || version === undefined)",
-        replace: "if (term !== 0.5 || version === undefined)",
+        find: "if (master === undefined) return sameElectorate",
+        replace: "if (master?.term !== 0.5) return sameElectorate",
       },
     ],
     attempts: [seedsOf("change-slept-through", 20, { nodes: 5 })],

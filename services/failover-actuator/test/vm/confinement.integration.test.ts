@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { VM_FEATURES, vmSubject, type VmRecord, VmReportSchema } from "@quorate/contracts";
 import { vmNumber, vmUser } from "@quorate/host";
 import { until } from "@quorate/testing";
@@ -26,12 +27,12 @@ async function running(xml: string): Promise<VmHost> {
 }
 
 /** Lets node 2 join with these features, and with this host's records unless others are given. */
-async function hearNode2(host: VmHost, features: string[], records?: VmRecord[]): Promise<void> {
+async function hearNode2(host: VmHost, features: string[], records?: VmRecord[], leader = 2): Promise<void> {
   await until("this host has reported", () => host.components.inventory.reports.length === 1);
   const [own] = host.components.inventory.reports;
   if (own === undefined) throw new Error("no report");
   await host.controller.configure(configFor([2, 4]));
-  host.publishQuorum({ members: [2, 4], leader: 2 });
+  host.publishQuorum({ members: [2, 4], leader });
   await until("node 2 is a member", () => host.components.vmLoop.cluster.members?.length === 2);
   const report = { ...own, node: 2, features, ...(records && { records, copies: [] }) };
   host.bus.publish(vmSubject("VMmanager", 2, "report"), VmReportSchema, report);
@@ -102,6 +103,20 @@ describe("beside a host with 1.1.0", () => {
     const upgraded = { members: [], reports: {} };
     expect([100_000, 130_000].map((ms) => watch.reported(upgraded, ms))).toEqual([{ upgrading: true }, {}]);
   });
+});
+
+it("a hold, a release and a replication are refused beside a host with a release before 1.1.0", async () => {
+  const host = await running(ON_ISCSI);
+  await hearNode2(host, ["cluster-records", "replicated-disks"], [], 4);
+  const service = "failover-actuator";
+  const requests = [
+    () =>
+      host.bus.request(service, "machine-hold", 4, { vm: "vm1", action: "begin", id: randomUUID() }, 20_000),
+    () => host.bus.request(service, "machine-release", 4, { vm: "vm1", action: "check" }, 20_000),
+    () => host.bus.request(service, "machine-replicate", 4, { vm: "vm1", isDryRun: true }, 20_000),
+  ];
+  for (const request of requests)
+    await expect(request()).rejects.toThrow("Node 2 runs a release before 1.1.0");
 });
 
 it("a definition gets a warning if running as the VM's own user changes its behaviour", async () => {

@@ -177,10 +177,7 @@ export const VM_QUERIES = {
             .nullable(),
           problem: z.string().nullable(),
           xml: z.string(),
-          /**
-           * For a running domain, what a live migration from this host requires. Versions that cannot migrate such
-           * domains omit it.
-           */
+          /** For a running domain, what a live migration from this host requires. */
           leaving: z
             .object({
               obstacles: z.array(z.object({ why: z.string(), hint: z.string() })),

@@ -39,7 +39,7 @@ make_synchronous() {
   rm -f "$run/$1.stable"
   ! find_mapping data "$1" || echo "write back" >"/sys/block/${mapped#/dev/}/queue/write_cache" || true
   image=$(realpath "$run/$1.image")
-  # An older Quorate has given it direct I/O, which ends with the next boot.
+  # A release before 1.1.0 may have given it direct I/O, which ends with the next boot.
   ! is_on_btrfs "$image" || return 0
   # The link lets `remove` find the file, also after a reboot.
   ln -sfn "$image" "$state/$1.synchronous" || true
@@ -90,7 +90,7 @@ if [ "$step" = take-over ]; then
   # This unit detaches the copies at shutdown. A container has no systemd.
   timeout 5 systemctl start --no-block quorate-disks.service >/dev/null 2>&1 || true
   { echo "$states"; directories_of "$runs"/*/*.image; } | sort -u | while read -r each; do order_unmount "$each"; done
-  # An older Quorate may have attached or stamped a volume since this version last did.
+  # A volume stays attached through upgrades, so a release before 1.1.0 may have attached or stamped it.
   for link in "$runs"/*/*.meta; do
     file=${link#"$runs"/}
     id=${file%/*} volume=${file#*/} volume=${volume%.*}
@@ -155,7 +155,7 @@ is_standalone() { ! status | grep '^exists connection' | grep -qv connection:Sta
 forbid_connect() {
   is_standalone || return 0
   [ ! -e "$run/no-connect.conf" ] || mv "$run/no-connect.conf" "$run/drbd.conf"
-  # An older Quorate has prepared none.
+  # There is no prepared file if a release before 1.1.0 has configured the resource since the last boot.
   grep -q only-quorate-connects "$run/drbd.conf" || sed -i "$no_connect" "$run/drbd.conf"
 }
 
@@ -167,7 +167,7 @@ disconnect() {
 # Otherwise udev would activate a guest's volume group or RAID on the host, from the loop device below DRBD.
 hide_from_udev() {
   rules=/run/udev/rules.d/59-quorate-drbd.rules
-  # The rules of an older Quorate do not cover the data's mapping.
+  # The rules of a release before 1.1.0 last until the next boot, and do not cover the data's mapping.
   [ -d /run/udev ] && ! grep -qs quorate-data "$rules" || return 0
   mkdir -p /run/udev/rules.d
   ignore='ENV{UDEV_DISABLE_PERSISTENT_STORAGE_RULES_FLAG}="1", ENV{DM_UDEV_DISABLE_DISK_RULES_FLAG}="1", ENV{DM_UDEV_DISABLE_OTHER_RULES_FLAG}="1", OPTIONS+="nowatch"'
@@ -245,8 +245,8 @@ unmap() {
 # a new copy would lose the space that was reserved for it. Usage: allow_discards VOLUME MINOR
 allow_discards() { [ -b "$run/$1.image" ] || drbdsetup disk-options "$2" --rs-discard-granularity=262144; }
 
-# Usage: attach_volume VOLUME MINOR. The added devices disappear when DRBD closes them, so an older Quorate, which
-# does not know them, can still attach and remove the volume.
+# Usage: attach_volume VOLUME MINOR. The added devices disappear when DRBD closes them, so a detach needs no
+# further step.
 attach_volume() {
   flusher=/dev/loop$(($2 + 400000))
   losetup --sizelimit 4096 "$flusher" "$run/$1.image"
@@ -568,7 +568,7 @@ case $step in
     clear_saved_stamp
     configure
     rm -f "$run/two-primaries"
-    # A volume that an older Quorate has attached would slow down the resync whenever the guest is busy.
+    # A volume that a release before 1.1.0 has attached would slow down the resync whenever the guest is busy.
     find_mapping metadata 0 || is_suspended ||
       volumes | while read -r _ minor _; do drbdsetup disk-options "$minor" --c-min-rate=0 || true; done
     adm connect "$@" "$resource"

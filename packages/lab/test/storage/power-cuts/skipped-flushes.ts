@@ -5,6 +5,8 @@ import { hasResyncedFully } from "./scenarios.ts";
 
 const DEVICE = `/dev/drbd${MINOR}`;
 const PRERM = "/root/quorate/deploy/package/maintainer-scripts/prerm";
+/** The package runs this function before its removal, and that of 1.1.0 also before an upgrade. */
+const KEEP_FLUSHES = `eval "$(sed -n '/^keep_flushes()/,/^}/p' ${PRERM})"; keep_flushes`;
 const WRITES = 50;
 
 function checksum({ host }: Member, path: string): Promise<string> {
@@ -83,13 +85,12 @@ export async function upgradeAndGoBack() {
   await pair.grow(1);
   await count("grown");
 
-  await second.host.run(`sh ${PRERM} upgrade`);
+  await second.host.run(KEEP_FLUSHES);
   await pair.grow(1);
   await count("packageReplaced");
   await cores.install(second, "checkout");
   await count("restarted");
 
-  await second.host.run(`sh ${PRERM} upgrade`);
   await cores.install(second, "1.1.0");
   await count("wentBack");
   await pair.checkCopies();

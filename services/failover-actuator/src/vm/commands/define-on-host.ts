@@ -4,6 +4,7 @@ import {
   type NodeId,
   QuorateError,
   quotedForShell,
+  runningDefinition,
   type VmRecord,
 } from "@quorate/contracts";
 import { domainStateOf, type VmsLoop } from "@quorate/core-vm";
@@ -73,8 +74,9 @@ export function unmanagedError(vm: string, canBeAdopted: boolean): QuorateError 
  * Refuses to change a running VM's UUID. The UUID determines the user by which the kernel recognises the VM's
  * connections, so a change would cut them off.
  */
-export async function refuseAnotherUser(deps: HostDeps, { vm, definition, started }: VmRecord, uuid: string) {
-  const { parsed } = await deps.definitions.find(started?.definition ?? definition, deps.otherNodes());
+export async function refuseAnotherUser(deps: HostDeps, record: VmRecord, uuid: string) {
+  const { vm } = record;
+  const { parsed } = await deps.definitions.find(runningDefinition(record), deps.otherNodes());
   // No instance can have been started from an unreadable definition.
   if (parsed === null || parsed.uuid === uuid) return;
   throw new QuorateError(

@@ -13,6 +13,7 @@ import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 import { missingText } from "../inventory/desired-state-reconciler.ts";
+import { refuseUnsupportedHosts } from "../upgrade/unsupported-hosts.ts";
 import {
   type BasisDeps,
   basisOf,
@@ -25,7 +26,7 @@ import {
 type Deps = BasisDeps &
   ReplicaDeps &
   CommitDeps & {
-    readonly vmLoop: Pick<VmsLoop, "host">;
+    readonly vmLoop: Pick<VmsLoop, "host" | "cluster">;
     readonly records: Pick<ClusterRecords, "prepare" | "hasDefinition" | "replications">;
     readonly definitions: Pick<Definitions, "text">;
     readonly firmware: Pick<FirmwareSync, "ofDigest" | "isFailing">;
@@ -63,6 +64,7 @@ export function holdLauncher({ holds, records, vmLoop }: Deps, vm: string, id: s
 }
 
 function refuseToBegin({ holds, firmware, vmLoop, records }: Deps, current: StoredRecord): void {
+  refuseUnsupportedHosts(vmLoop.cluster);
   holds.requireSupport();
   refuseToHold(current, {
     node: vmLoop.host.config.node,

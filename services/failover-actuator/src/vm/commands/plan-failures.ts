@@ -1,4 +1,4 @@
-import { type NodeId, QuorateError } from "@quorate/contracts";
+import { type NodeId, QuorateError, runningDefinition } from "@quorate/contracts";
 import type { Inventory, VmsLoop } from "@quorate/core-vm";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { OfferWatch } from "../offers/offer-watch.ts";
@@ -30,7 +30,7 @@ export async function planForNetwork(deps: PlanDeps, { node, device }: { node: N
   const unnoticed: string[] = [];
   for (const { vm } of instances) {
     const record = deps.inventory.recordOf(vm);
-    const runs = record?.started?.definition ?? record?.definition;
+    const runs = record == null ? undefined : runningDefinition(record);
     const known = runs === undefined ? null : await deps.definitions.get(runs, [node]).catch(() => null);
     const nics = [...(known?.parsed.nics ?? []), ...(record?.started?.addedNics ?? [])];
     const loss = deps.networks.lossFor(nics, node, lost);

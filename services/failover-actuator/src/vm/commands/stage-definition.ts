@@ -1,7 +1,14 @@
 /** Completes the XML that an operator has supplied, and writes it to disk for a command that may still be refused. */
 import { randomUUID } from "node:crypto";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { lostParts, type NodeId, printable, QuorateError, type VmRecord } from "@quorate/contracts";
+import {
+  lostParts,
+  type NodeId,
+  printable,
+  QuorateError,
+  runningDefinition,
+  type VmRecord,
+} from "@quorate/contracts";
 import { serialQueue } from "@quorate/contracts/jobs";
 import { desiredOf, outdatedDiskWarnings, type VmsLoop } from "@quorate/core-vm";
 import {
@@ -96,10 +103,9 @@ export function knownRecord(deps: BasisDeps, vm: string): VmRecord | null {
 async function uuidOf(deps: StageDeps, vm: string): Promise<string> {
   const record = knownRecord(deps, vm);
   if (record === null || record.wanted === "undefined") return randomUUID();
-  const { started, definition } = record;
-  const known = await deps.definitions.find(definition, deps.otherNodes());
+  const known = await deps.definitions.find(record.definition, deps.otherNodes());
   if (known.parsed !== null) return known.parsed.uuid;
-  return (await deps.definitions.get(started?.definition ?? definition, deps.otherNodes())).parsed.uuid;
+  return (await deps.definitions.get(runningDefinition(record), deps.otherNodes())).parsed.uuid;
 }
 
 /**

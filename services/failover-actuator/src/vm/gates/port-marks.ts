@@ -8,7 +8,7 @@ export interface PortMarksDeps {
 }
 
 /**
- * Marks the ports as gated only once every host has reported, because nothing is known about the version of any other.
+ * Marks the ports as gated only once every host has reported 1.1.0 or later, because an older one may not gate them.
  * A VM that is adopted while running is not marked, because the gate could not find its tap by name.
  */
 export function withGatedPorts(
@@ -16,7 +16,7 @@ export function withGatedPorts(
   { hypervisor, vmLoop }: PortMarksDeps,
   isRunning: boolean,
 ): Promise<string> {
-  const mayGate = !isRunning && vmLoop.cluster.unheardHosts().length === 0;
+  const mayGate = !isRunning && vmLoop.cluster.possiblyUnsupportedHosts().length === 0;
   return markOpenVswitchPorts(
     xml,
     async (bridge) => mayGate && (await hypervisor.openVswitchBypass(bridge)) === null,

@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import { type NodeId, QuorateError, type VmRecord } from "@quorate/contracts";
+import { type NodeId, QuorateError, runningDefinition, type VmRecord } from "@quorate/contracts";
 import { isGivenUp } from "@quorate/core-vm";
 import {
   completeDefinition,
@@ -243,16 +243,17 @@ function isBroken(error: unknown): error is QuorateError {
  * networks.
  */
 export async function addRecordToRuleset(
-  { vm, definition, started }: VmRecord,
+  record: VmRecord,
   ruleset: {
     addVm(vm: string, parsed: VmDefinition): void;
     setRunningDefinition(definition: KnownDefinition): void;
   },
   find: (digest: string) => Promise<KnownDefinition | UnreadableDefinition>,
 ): Promise<void> {
+  const { vm, definition } = record;
   let problem: unknown;
   let isHeld = false;
-  for (const digest of new Set([started?.definition ?? definition, definition])) {
+  for (const digest of new Set([runningDefinition(record), definition])) {
     try {
       const found = await find(digest);
       if (found.parsed === null) throw found.problem;

@@ -73,11 +73,7 @@ export class RecordStore {
   readRecords(logger: Logger): { inventory: VmInventory; lost: boolean } {
     const { state, refused } = loadStateFile(join(this.#directory, "records.state"), VmInventoryFileSchema);
     if (refused !== null) logger.error({ code: refused.code, hint: refused.hint }, refused.message);
-    const { records = [], forgotten = [], ...rest } = state ?? {};
-    return {
-      inventory: { records: [...records, ...forgotten], ...rest },
-      lost: refused !== null,
-    };
+    return { inventory: state ?? { records: [] }, lost: refused !== null };
   }
 
   /** Reads the records without setting a damaged file aside, because the running service may be writing it. */

@@ -22,6 +22,7 @@ import {
 } from "@quorate/core-vm";
 import { DISKS_MAXIMUM, localDisksOf, vmNumber, withReplication } from "@quorate/host";
 import type { Bus } from "@quorate/runtime";
+import { refuseUnsupportedHosts } from "../upgrade/unsupported-hosts.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { newCopy, randomId, survey, SURVEY_TIMEOUT_MS } from "./new-copy.ts";
 import type { ReplicatedDisks } from "./replicated-disks.ts";
@@ -168,8 +169,10 @@ function planOf(
   };
 }
 
+/** A host that has not reported may run a release that knows nothing of replicated disks. */
 function refuseUnheardHosts({ vmLoop }: ReplicateDeps): void {
-  const unheard = vmLoop.cluster.unheardHosts();
+  refuseUnsupportedHosts(vmLoop.cluster);
+  const unheard = vmLoop.cluster.possiblyUnsupportedHosts();
   if (unheard.length === 0) return;
   throw new QuorateError(
     "UNSAFE",

@@ -116,13 +116,13 @@ export class VmStorage {
   }
 
   /**
-   * The first VM on a kind of storage gets its marks only once every host has reported, because nothing is known about the
-   * version of any other. A VM that has such marks shows that all hosts had reported then.
+   * The first VM on a kind of storage gets its marks only once every host has reported 1.1.0 or later, because an older
+   * one may not fence that storage. A VM that has such marks shows that all hosts knew the kind then.
    */
   #mayMark(kind: string): boolean {
     const { loop, definitions } = this.#options;
     const { cluster, inventory } = loop();
-    if (cluster.unheardHosts().length === 0) return true;
+    if (cluster.possiblyUnsupportedHosts().length === 0) return true;
     return inventory.all().some(({ record }) => {
       const digests = record.wanted === "undefined" ? [] : [record.definition, runningDefinition(record)];
       const disks = digests.flatMap((digest) => definitions.peek(digest)?.parsed.disks ?? []);
