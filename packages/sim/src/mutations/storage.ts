@@ -25,6 +25,7 @@ export const STORAGE_GUARDS = guards({
   "leftovers-before-the-release": {
     rule: "A host that finds an instance gone releases its placement only behind a closed gate, after a reset.",
     edits: [
+      ...edit(RETIRE, 'if (facts.storage === "in-use") return false;', ""),
       ...edit(RETIRE, "record.started != null && facts.hasLeftovers &&", "false &&"),
       ...edit(INSTANCES, "hasNone && facts.wasFoundOpen &&", "false &&"),
       ...edit(REPORT, "return facts.wasFoundOpen ?", "return false ?"),
