@@ -31,7 +31,7 @@ export const VARYING = new Set([
 ]);
 
 /** `featuresInUse` is there only while the cluster uses something that the release before the running one lacks. */
-const withoutFeatures = (key: string, value: unknown) => (key === "featuresInUse" ? undefined : value);
+export const withoutFeatures = (key: string, value: unknown) => (key === "featuresInUse" ? undefined : value);
 
 /** Runs a script with the `quorate` of the version that this host has. */
 export function withOwnVersion(product: ProductLab, id: number, script: string): Promise<string> {

@@ -13,7 +13,7 @@ import { beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { DEFAULT_TOPOLOGY } from "../../src/index.ts";
 import type { LabPlan } from "../../src/plan.ts";
 import { LIMIT_MS, ProductLab } from "../product-lab.ts";
-import { JSON_COMMANDS, VARYING } from "./interfaces.ts";
+import { JSON_COMMANDS, VARYING, withoutFeatures } from "./interfaces.ts";
 
 const POLL = { timeout: LIMIT_MS, interval: 500 };
 
@@ -105,7 +105,7 @@ describe.runIf(process.arch === "x64").each(STORED_STATES)("this version on disk
         configuration.version === stored.newest.version ? VARYING : new Set([...VARYING, ...changed]);
       for (const [file, command] of Object.entries(JSON_COMMANDS)) {
         const changes = async () =>
-          breakingChanges(JSON.parse(previousSurface(file)), await ask(2, command), free);
+          breakingChanges(JSON.parse(previousSurface(file), withoutFeatures), await ask(2, command), free);
         await expect.poll(changes, { ...POLL, message: file }).toEqual([]);
       }
     });
