@@ -111,6 +111,26 @@ function isOutAndFenced(node: number, quorum: QuorumMessage): boolean {
   return !inView && quorum.fences.some((fence) => fence.node === node && fence.verdict === "yes");
 }
 
+/**
+ * Refuses to switch VM management on while a host is away. That host has loaded no gates, so VMs from an earlier time of
+ * management would run on there while the others start them. Without such VMs nothing is lost by waiting, because the
+ * VM records are created only once every host has answered.
+ */
+function managementObjection(
+  before: ClusterConfig,
+  after: ClusterConfig,
+  quorum: QuorumMessage,
+): Objection | null {
+  if (before.machines !== undefined || after.machines === undefined) return null;
+  const absent = before.nodes.find(({ id }) => !quorum.view.members.some(({ node }) => node === id));
+  if (absent === undefined) return null;
+  return unsafe(
+    `The section machines would be added while node ${absent.id} is away. Nothing would fence VMs that run there.`,
+    `Bring node ${absent.id} back, then apply this again. If it is lost for good, switch it off and remove it first: ` +
+      `quorate node remove ${absent.id}`,
+  );
+}
+
 /** Why a running cluster must not change from `before` to `after`. Null when it may. */
 export function objectionToChange(
   before: ClusterConfig,
@@ -148,7 +168,7 @@ export function objectionToChange(
         "then apply this again.",
     );
   }
-  return ringObjection(before, after, quorum, joinedOnRing0);
+  return managementObjection(before, after, quorum) ?? ringObjection(before, after, quorum, joinedOnRing0);
 }
 
 /**

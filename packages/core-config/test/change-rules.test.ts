@@ -73,6 +73,24 @@ describe("the rules for changing a running cluster", () => {
     expect(objection({ ...before, rings: [ring, { ring: 1, mcastport: 5407, ttl: 1 }] })).toBeNull();
   });
 
+  it("allow adding the section machines only while every host is a member", () => {
+    const managing = { ...before, machines: {} as NonNullable<ClusterConfig["machines"]> };
+    const fences = [{ node: 3, verdict: "yes" as const, atUs: 1 }];
+    const away = { stored: ref, view: { ...view, members: members.slice(0, 2) }, fences };
+    expect(objection(managing)).toBeNull();
+    expect(objection(managing, away)).toMatchObject({
+      code: "UNSAFE",
+      message: mentioning("machines", "node 3"),
+      hint: mentioning("quorate node remove 3"),
+    });
+    const without = configOf({ nodes: [node(1), node(2)] });
+    const changeWhileAway = (from: ClusterConfig, to: ClusterConfig) =>
+      objectionToChange(from, to, quorumMessage(away), []);
+    expect(changeWhileAway(before, without)).toBeNull();
+    expect(changeWhileAway(without, { ...without, machines: managing.machines })).toBeNull();
+    expect(changeWhileAway(managing, { ...managing, ihttpdPorts: [80] })).toBeNull();
+  });
+
   describe("with two rings", () => {
     const onBoth = (id: number, second = `10.1.0.${id}`) => node(id, { addresses: [`10.0.0.${id}`, second] });
     const rings = [0, 1].map((ring) => ({ ring, mcastport: 5405, ttl: 1 }));
