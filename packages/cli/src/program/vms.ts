@@ -51,7 +51,10 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
     .option("--stopped", "do not start the VM")
     .option("--node <node>", "first start: id, name or address (default: this host; any for several files)")
     .addOption(new Option("--anywhere", "first start: on the host that the master chooses").conflicts("node"))
-    .option("--force", "also undo what was changed since vm dumpxml printed the file")
+    .option(
+      "--force",
+      "also undo what was changed since vm dumpxml printed the file, or use a disk with old data",
+    )
     .option("--dry-run", "show what would be changed, and change nothing");
   setAction(defining, (options) =>
     withProgressBar(output, options, (onProgress) =>

@@ -91,7 +91,7 @@ export const VmRecordSchema = z.object({
    * VM from the shared disk would lose those writes. Null or missing means that there is none.
    */
   snapshot: z.string().nullable().optional(),
-  /** The disks that may have their newest data in another image. 1.1.0 drops this and the next three fields. */
+  /** The disks that may have their newest data in another image. 1.1.0 drops this and the next four fields. */
   diskDoubts: DiskDoubtsSchema.optional(),
   /** The last instance may have changed its disks without that being reported, so the next start examines their files. */
   mayBeStale: z.literal(true).optional(),
@@ -99,6 +99,11 @@ export const VmRecordSchema = z.object({
   chosenImages: z.array(z.string()).optional(),
   /** Where the VM has had overlays apart from its images, the latest first. */
   overlayDirectories: z.array(z.string()).optional(),
+  /**
+   * Digests of the images that the running VM has left, the latest first. Overlays are listed apart, so that daily backups
+   * do not displace the lowest images, which a file in git names.
+   */
+  formerImages: z.object({ bases: z.array(z.string()), overlays: z.array(z.string()) }).optional(),
   /** Whether the VM is moved by live migration or by a restart. */
   move: VmMoveSchema.optional(),
   /** The preferred host for the VM's first start, or for one by a libvirt tool. The host that starts the VM removes this field. */

@@ -18,6 +18,7 @@ export interface RunningVm {
     | "snapshot"
     | "diskDoubts"
     | "overlayDirectories"
+    | "formerImages"
   >;
   started: NonNullable<VmRecord["started"]>;
   /** The placement of the compared instance, if its record has `onlyByTool`. */

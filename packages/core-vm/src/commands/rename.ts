@@ -60,9 +60,10 @@ export function planRename(view: CommandView, facts: RenameFacts, request: Renam
       "Choose another name.",
     );
   const replaces = [vm, ...refuseTaken(view, to, renamed.others, vm)];
-  const { prio, move, relocateAfterMs, mayBeStale, chosenImages, overlayDirectories } = old.record;
+  const { prio, move, relocateAfterMs, mayBeStale, chosenImages, overlayDirectories, formerImages } =
+    old.record;
   const kept = { prio, move, relocateAfterMs, lastRun: lastRunIn(old) };
-  const images = { mayBeStale, chosenImages, overlayDirectories };
+  const images = { mayBeStale, chosenImages, overlayDirectories, formerImages };
   const settings = { vm: to, ...renamed.derived, wanted: "stopped" as const, ...kept, ...images };
   const { stored, desired } = basisIn(view, to);
   return {

@@ -141,7 +141,7 @@ quorate config apply /tmp/new.conf`);
     }
   });
 
-  it("is named by vm define if it was kept instead of the original", async () => {
+  it("is named by vm define, which refuses the original unless forced, if it was kept instead", async () => {
     const [owner, peer] = bed.hosts;
     const define = `quorate vm define /root/${vm.name}.xml --node ${owner.id}`;
     expect(await onOwner(`${define} --stopped`)).not.toContain("old data");
@@ -150,6 +150,8 @@ quorate config apply /tmp/new.conf`);
     await onOwner(`quorate vm move ${vm.name} ${peer.id}
 quorate vm unreplicate ${vm.name} --yes; quorate vm forget ${vm.name}`);
     await peer.run('while [ -n "$(virsh list --name)" ]; do sleep 1; done');
-    expect(await onOwner(`${define} --stopped`)).toMatch(new RegExp(`has old data.* on node ${peer.id}`));
+    const named = new RegExp(`has old data.* on node ${peer.id}`);
+    expect(await onOwner(`if ${define} --stopped 2>&1; then exit 1; fi`)).toMatch(named);
+    expect(await onOwner(`${define} --stopped --force`)).toMatch(named);
   });
 });

@@ -1,6 +1,6 @@
 import { mkdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "@quorate/testing";
+import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
   configFor,
@@ -218,6 +218,60 @@ describe("a VM with a hot-plugged device", () => {
     });
     expect(recordOf(host)?.started?.unprepared).toBeUndefined();
     await until("its gates are open", () => host.isOpen(1));
+  });
+});
+
+describe("XML that names an image which the VM has left", () => {
+  const file = (path: string) => `<source file='${path}'/>`;
+  const BASE = /<source file=.([^'"]*)/.exec(localDefinitionOf("vm1", 1))?.[1] ?? "";
+  const withImages = (xml: string, [top = "", below]: readonly string[]) =>
+    xml
+      .replace(/<backingStore type[^]*<\/backingStore>/, "")
+      .replace(
+        /<source file=[^>]*>/,
+        file(top) +
+          (below === undefined
+            ? ""
+            : `<backingStore type='file'><format type='raw'/>${file(below)}</backingStore>`),
+      );
+  const naming = (...images: string[]) => withImages(localDefinitionOf("vm1", 1), images);
+
+  async function after(...chains: string[][]): Promise<VmHost> {
+    const host = await running(configFor([2]), naming(BASE));
+    for (const chain of chains) {
+      const old = recordOf(host)?.definition;
+      change(host, (xml) => withImages(xml, chain));
+      await until("that is on disk", () => recordOf(host)?.definition !== old);
+    }
+    return host;
+  }
+
+  it.each([
+    ["a merged overlay", [[OVERLAY, BASE], [BASE]], OVERLAY],
+    ["an image that was pulled into its overlay", [[OVERLAY, BASE], [OVERLAY]], BASE],
+    ["the source of a block copy", [["/srv/copy.raw"]], BASE],
+  ])("is refused unless forced: %s", async (_, chains, stale) => {
+    const host = await after(...chains);
+    const request = { xml: naming(stale), prio: null, wanted: null };
+    const ask = (verb: "machine-define" | "machine-define-check", force?: boolean) =>
+      host.bus.request("failover-actuator", verb, 2, { ...request, force }, 20_000);
+    const refusal = {
+      code: "UNSAFE",
+      message: mentioning(`${stale} has old data`),
+      hint: mentioning("quorate vm dumpxml vm1", "--force"),
+    };
+    const before = recordOf(host)?.definition;
+    await expect(ask("machine-define-check")).rejects.toMatchObject(refusal);
+    await expect(ask("machine-define")).rejects.toMatchObject(refusal);
+    expect(recordOf(host)?.definition).toBe(before);
+    expect(await ask("machine-define", true)).toMatchObject({ changes: ["definition"] });
+    expect(await ask("machine-define")).toMatchObject({ changes: [] });
+  });
+
+  it("is told from a file that is edited after a backup, and from a disk that is replaced on purpose", async () => {
+    const host = await after([OVERLAY, BASE], [BASE]);
+    for (const xml of [naming(BASE).replace("'>96<", "'>128<"), naming("/srv/new.raw"), naming(BASE)])
+      expect(await host.define("vm1", 1, xml)).toMatchObject({ changes: ["definition"] });
   });
 });
 

@@ -47,7 +47,7 @@ export interface DefineOptions {
   readonly anywhere?: boolean;
   readonly domain?: string;
   readonly dryRun?: boolean;
-  /** A file may undo what was changed since `vm dumpxml` printed it. */
+  /** A file may undo what was changed since `vm dumpxml` printed it, and name a disk with old data. */
   readonly force?: boolean;
   /** Called with each VM's name before anything is printed about it. */
   readonly onName?: (vm: string) => void;
@@ -236,11 +236,11 @@ async function define(
   node: NodeId,
   name: string,
   { xml, copy }: Given,
-  { prio, stopped, anywhere = false, by, via, onName, onRepeat, undefine, isOnlyFile }: Sending,
+  { prio, stopped, force, anywhere = false, by, via, onName, onRepeat, undefine, isOnlyFile }: Sending,
 ): Promise<DefinedVm> {
   onName?.(nameOf(xml));
   const wanted = stopped === true ? ("stopped" as const) : null;
-  const body = { xml, copy, prio: prio ?? null, wanted, anywhere, by };
+  const body = { xml, copy, force, prio: prio ?? null, wanted, anywhere, by };
   const findLostParts = await watchReplacement(bus, via, xml, isOnlyFile === true);
   const targetNode = via === node ? { undefine } : { node };
   const asked = repeatIfUnanswered(async (isRepeated) => {

@@ -28,6 +28,7 @@ export async function checkDefinitions(
   options: {
     readonly prio?: number;
     readonly stopped?: boolean;
+    readonly force?: boolean;
     readonly onName?: (vm: string) => void;
     readonly onProgress?: ShowProgress;
   },
@@ -36,6 +37,7 @@ export async function checkDefinitions(
   const settings = {
     prio: options.prio ?? null,
     wanted: options.stopped === true ? ("stopped" as const) : null,
+    force: options.force,
     ...(via === node ? {} : { node }),
   };
   const machines = [];

@@ -68,6 +68,8 @@ export const VM_COMMANDS = {
       /** With `restored`: the VM's UEFI variables and TPM state. */
       firmware: FirmwareContentsSchema.optional(),
       copy: DefinitionCopySchema.optional(),
+      /** The XML may name a disk with old data. */
+      force: z.boolean().optional(),
       by: OptionalIssuerSchema,
     }),
     answer: answer({
@@ -94,6 +96,7 @@ export const VM_COMMANDS = {
       wanted: DesiredStateSchema.nullable(),
       node: NodeIdSchema.optional(),
       copy: DefinitionCopySchema.optional(),
+      force: z.boolean().optional(),
     }),
     answer: answer({
       vm: VmIdSchema,
@@ -105,7 +108,7 @@ export const VM_COMMANDS = {
       warnings: z.array(z.string()).optional(),
       /** The UUID and the written disks that the VM has and the new definition lacks. */
       replaces: z.array(z.string()),
-      /** Those of the warnings that name a disk at which an ended replication has left old data. */
+      /** Those of the warnings that name a disk with old data. Without `force`, such XML is refused. */
       outdated: z.array(z.string()),
     }),
   })),

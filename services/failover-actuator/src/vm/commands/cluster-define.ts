@@ -1,4 +1,11 @@
-import { type DefinitionCopy, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
+import {
+  type DefinitionCopy,
+  NOTHING_CHANGED,
+  printable,
+  QuorateError,
+  quotedForShell,
+  type VmId,
+} from "@quorate/contracts";
 import {
   commandView,
   type DefineRequest,
@@ -18,6 +25,7 @@ import { compareWith } from "./clashes.ts";
 import { diskOfBoth } from "./disk-clash.ts";
 import type { OtherVms } from "./other-vms.ts";
 import { copyIdOf, refuseOutdatedCopy } from "./outdated-copy.ts";
+import type { Staged } from "./stage-definition.ts";
 
 export interface DecideDeps {
   readonly vmLoop: Pick<VmsLoop, "host" | "cluster" | "inventory">;
@@ -34,13 +42,15 @@ export interface DefinitionCommand extends DefineRequest {
   /** The XML as the operator supplied it. */
   readonly xml: string;
   readonly copy?: DefinitionCopy | undefined;
+  /** The XML may name a disk with old data. */
+  readonly force?: boolean | undefined;
 }
 
 /** Gathers what the XML shows, and returns the write that `planDefine` decides on. Throws QuorateError. */
 export async function decideDefinition(
   deps: DecideDeps,
   request: DefinitionCommand,
-  known: KnownDefinition,
+  known: KnownDefinition & Pick<Staged, "outdated">,
   others: OtherVms,
 ): Promise<DesiredWrite> {
   const { xml, parsed } = known;
@@ -66,7 +76,30 @@ export async function decideDefinition(
     objection,
     definedFrom: copy === undefined ? undefined : { source: copy.source, definition: copyIdOf(known) },
   };
-  return { desired: planDefine(view, facts, request), xml };
+  const desired = planDefine(view, facts, request);
+  refuseOldData(request, vm, known.outdated, current !== undefined);
+  return { desired, xml };
+}
+
+/**
+ * An edit is exempt, because libvirt's definition also changes when a block job returns to an image. So is a backup, which
+ * is restored together with its disks.
+ */
+function refuseOldData(
+  { force, basedOn, restored }: DefinitionCommand,
+  vm: VmId,
+  outdated: readonly string[],
+  isManaged: boolean,
+): void {
+  if (outdated.length === 0 || force === true || basedOn !== undefined || restored !== undefined) return;
+  const remedy = isManaged
+    ? `Copy the <disk> element from: quorate vm dumpxml ${quotedForShell(vm)}`
+    : "Name the current copy in the XML";
+  throw new QuorateError(
+    "UNSAFE",
+    `${vm} would start from a stale image. ${outdated.map(printable).join(". ")}. ${NOTHING_CHANGED}`,
+    `${remedy}. If the image has the data that you want, add --force.`,
+  );
 }
 
 /** Commits to a quorum the record that this host has just written for an adopted, running VM. Throws QuorateError. */

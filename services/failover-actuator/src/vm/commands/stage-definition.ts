@@ -22,6 +22,7 @@ import { type DiskPresence, resolveDefinition, restoreBootFiles } from "@quorate
 import { type PortMarksDeps, withGatedPorts } from "../gates/port-marks.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions, StagedDefinition } from "../inventory/definitions.ts";
+import { formerImageWarnings } from "../inventory/former-images.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
 import { partsOf } from "./export.ts";
 import { type BasisDeps, basisOf } from "./record-command.ts";
@@ -81,8 +82,19 @@ async function complete(deps: StageDeps, given: string, isRunning: boolean, isEd
   const xml = definitions.withConfig(recognised.xml);
   const parsed = xml === completed ? first : definitions.read(xml, "the definition");
   const added = parsed.disks.flatMap(({ source }) => (current?.includes(source) === true ? [] : source));
-  const outdated = outdatedDiskWarnings(records.replications.values(), added);
+  const outdated = [
+    ...outdatedDiskWarnings(records.replications.values(), added),
+    ...(await formerImagesIn(deps, parsed)),
+  ];
   return { xml, parsed, warnings: [...recognised.warnings, ...outdated], outdated };
+}
+
+async function formerImagesIn(deps: StageDeps, { name, disks }: VmDefinition): Promise<string[]> {
+  const record = knownRecord(deps, name);
+  if (record?.formerImages === undefined || record.wanted === "undefined") return [];
+  // XML that replaces a lost definition is checked too.
+  const current = await deps.definitions.get(record.definition, deps.otherNodes()).catch(() => null);
+  return formerImageWarnings(record.formerImages, current?.parsed.disks ?? [], disks);
 }
 
 /** Lists the UUID and the written disks that the VM has and the new definition lacks. */

@@ -13,6 +13,7 @@ import { hasGatedPorts } from "../gates/open-vswitch.ts";
 import { gateNics, type NicDeps } from "../gates/added-nics.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
 import { type Definitions, relocatabilityOf, storagesOf } from "./definitions.ts";
+import { withFormerImages } from "./former-images.ts";
 
 export interface CompareOptions extends NicDeps {
   readonly definitions: Definitions;
@@ -118,6 +119,8 @@ async function compare(
     (disk) => isHostLocalDisk(disk) && parsed?.disks.every(({ target }) => target !== disk.target),
   );
   const overlayDirectories = withOverlayDirectories(record.overlayDirectories ?? [], parsed?.disks ?? []);
+  const formerImages =
+    parsed && withFormerImages(record.formerImages, next.parsed?.disks ?? [], parsed.disks);
   found({
     vm: record.vm,
     seen: { definition: record.definition, started: record.started?.definition ?? null },
@@ -127,6 +130,7 @@ async function compare(
       ...relocatability,
       diskDoubts: doubtsFor(following.digest) ?? undefined,
       ...(overlayDirectories.length > 0 && { overlayDirectories }),
+      ...(formerImages && { formerImages }),
     },
     started: {
       definition: held.digest,
