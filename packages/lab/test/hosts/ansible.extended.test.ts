@@ -17,6 +17,8 @@ const NAMES = ["db1", "web1", "web2"];
 /** The token is explicit, because `up` would derive it from the computer's current load. */
 const SETTINGS = { quorate_token_ms: 3000 };
 
+const RESET = { quorate_reset_unlisted: true };
+
 const RUNNING = { state: "running" };
 
 const ListSchema = z.object({
@@ -171,8 +173,19 @@ describe.runIf(process.arch === "x64")("the Ansible role", { timeout: 5 * LIMIT_
     await vi.waitFor(async () => expect(await curl("-o /dev/null -w '%{http_code}'")).toBe("401"), LIMIT_MS);
   });
 
-  it("undoes changes by hand, reverses a start order, replaces a group and stops a VM", async () => {
+  it("leaves alone a stop, a policy, a rule and a group that it does not list", async () => {
+    const host = hosts.host(4);
+    await host.run(`quorate vm policy web1 --prio 5 --move restart --max-restarts 7
+quorate group add --soft apart db1 web1; quorate vm stop --force --wait web1`);
+    expect(await changesOf(declared({ web2: { xml: definitionOf("web2", 48) } }))).toEqual([]);
+    expect((await listed())["web1"]).toMatchObject({ wanted: "stopped", prio: 5, move: "restart" });
+    await host.run("quorate group remove db1 web1; quorate vm start web1");
+    await untilListed({ web1: RUNNING });
+  });
+
+  it("on request undoes changes by hand, reverses a start order, replaces a group and stops a VM", async () => {
     const changed = {
+      ...RESET,
       ...declared({
         db1: { after: ["web1"] },
         web1: { after: [], failback: true, prefer: ["node-8", 1] },
@@ -223,9 +236,10 @@ describe.runIf(process.arch === "x64")("the Ansible role", { timeout: 5 * LIMIT_
 
   it("restores a group that it has removed when a rule is refused", async () => {
     const groups = () => hosts.host(4).run("quorate group list --json");
-    const { code, output, changes } = await playbook.run(
-      declared({ web2: { probe: "nonsense", state: "stopped" } }),
-    );
+    const { code, output, changes } = await playbook.run({
+      ...RESET,
+      ...declared({ web2: { probe: "nonsense", state: "stopped" } }),
+    });
     expect([code, changes], output).toEqual([
       2,
       expect.arrayContaining(["Restore the removed groups: apart db1 web2"]),
@@ -233,7 +247,7 @@ describe.runIf(process.arch === "x64")("the Ansible role", { timeout: 5 * LIMIT_
     expect(JSON.parse(await groups())).toMatchObject({ groups: [{ members: ["db1", "web2"] }] });
   });
 
-  const withoutWeb2 = { ...declared({ web2: { state: "absent" } }), quorate_groups: [] };
+  const withoutWeb2 = { ...RESET, ...declared({ web2: { state: "absent" } }), quorate_groups: [] };
 
   it("adds a new host, but not as a second cluster, and forgets a VM", async () => {
     await hosts.host(NEW.id).boot();

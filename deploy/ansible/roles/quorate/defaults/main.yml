@@ -5,4 +5,5 @@ quorate_voter: false
 quorate_ssh_name: "{{ ansible_host | default(inventory_hostname) }}"
 quorate_vms: []
 quorate_groups: []
+quorate_reset_unlisted: false
 quorate_open_ports: false

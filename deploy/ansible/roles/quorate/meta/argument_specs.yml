@@ -40,11 +40,17 @@ argument_specs:
       quorate_ssh_name:
         type: str
         description: The name by which the other hosts reach this one with ssh. By default, its ansible_host.
+      quorate_reset_unlisted:
+        type: bool
+        default: false
+        description:
+          - Reset each policy and rule that a VM of quorate_vms does not list, even if it was set by command.
+          - Also remove each group that is not listed and has only VMs of quorate_vms.
       quorate_vms:
         type: list
         elements: dict
         default: []
-        description: The VMs. A policy or rule that a VM does not list is reset to its default.
+        description: The VMs. A policy or rule that a VM does not list is left as it is.
         options:
           name:
             type: str
@@ -56,14 +62,14 @@ argument_specs:
           state:
             type: str
             choices: [running, stopped, defined, absent]
-            default: running
             description:
+              - Without a state, a new VM is started, and any other is left as it is.
               - With defined, the role neither starts nor stops it.
               - With absent, it is shut down and forgotten. Its disks stay.
           allow_replace:
             type: bool
             default: false
-            description: Accept an xml that lacks the VM's UUID or one of its disks, or names a disk with old data. Set it for one run.
+            description: Accept an xml that lacks the VM's UUID or one of its disks, names a disk with old data, or is an outdated output of vm dumpxml. Set it for one run.
           prio:
             type: int
             description: Higher is started first.
@@ -124,7 +130,7 @@ argument_specs:
         type: list
         elements: dict
         default: []
-        description: Affinity and anti-affinity groups. Any other group that has only VMs of quorate_vms is removed.
+        description: Affinity and anti-affinity groups.
         options:
           placement:
             type: str

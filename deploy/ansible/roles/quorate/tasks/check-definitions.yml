@@ -31,6 +31,9 @@
         {%- if found.refusal -%}
           {%- if not (_quorate_will_forget and found.get('error', {}).get('code') == 'MACHINE_EXISTS') -%}
             {{ vm.name }}: {{ found.refusal }}{{ ' ' }}
+            {%- if '--force' in found.refusal -%}
+              For --force, give {{ vm.name }} allow_replace: true for one run.{{ ' ' }}
+            {%- endif -%}
           {%- endif -%}
         {%- elif vm.name not in _quorate_known_vms and 'new' not in found.changes -%}
           {{ vm.name }} is managed already, but was not listed yet. Run the play again.{{ ' ' }}

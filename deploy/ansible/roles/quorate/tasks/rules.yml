@@ -15,7 +15,7 @@
         {%- for group in _quorate_known_groups if (group.placement, group.members) not in kept and group.members is subset(names) -%}
           {%- set _ = stale.append(group) -%}
         {%- endfor -%}
-        {{ stale }}
+        {{ stale if quorate_reset_unlisted | bool else [] }}
       loop_control:
         label: "{{ item.placement }} {{ item.members | join(' ') }}"
 
@@ -27,7 +27,7 @@
       loop: >-
         {%- set shortened = [] -%}
         {%- set known = _quorate_known_vms -%}
-        {%- for vm in _quorate_declared_vms if vm.name in known and vm.state != 'absent' -%}
+        {%- for vm in _quorate_declared_vms if vm.name in known and vm.state != 'absent' and 'after' in vm -%}
           {%- set before = known[vm.name].get('rules', {}).get('after', []) -%}
           {%- if before is not subset(vm.after) -%}
             {%- set _ = shortened.append({'name': vm.name, 'after': before | select('in', vm.after) | list}) -%}
@@ -46,6 +46,7 @@
       failed_when: _quorate_result.rc != 0 and not _quorate_needs_earlier_change
       check_mode: false
       loop: "{{ _quorate_declared_vms | rejectattr('state', 'eq', 'absent') | list }}"
+      when: _quorate_policy_flags | length > 0
       loop_control:
         label: "{{ item.name }}"
       vars:
@@ -53,7 +54,7 @@
         _quorate_code: "{{ (_quorate_result.stdout | default('{}', true) | from_json).get('error', {}).get('code') }}"
         _quorate_needs_earlier_change: >-
           {{ ansible_check_mode and (
-               (_quorate_code == 'MACHINE_UNKNOWN' and ([item.name] + item.after) | reject('in', _quorate_known_vms) | list
+               (_quorate_code == 'MACHINE_UNKNOWN' and ([item.name] + item.after | default([])) | reject('in', _quorate_known_vms) | list
                   is subset(_quorate_declared_vms | rejectattr('state', 'eq', 'absent') | map(attribute='name') | list))
                or (_quorate_code == 'CONFIG_INVALID' and (_quorate_removed_groups is changed or _quorate_shortened_orders is changed))) }}
 

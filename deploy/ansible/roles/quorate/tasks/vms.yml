@@ -30,8 +30,13 @@
     _quorate_declared_vms: >-
       {%- set vms = [] -%}
       {%- for given in quorate_vms -%}
-        {%- set vm = _quorate_vm_defaults | combine(dict(given.items() | rejectattr(1, 'none') | rejectattr(0, 'eq', 'xml'))) -%}
-        {%- set _ = vms.append(vm | combine({'name': vm.name | string, 'after': vm.after | map('string') | list})) -%}
+        {%- set name = given.name | string -%}
+        {%- set state = 'defined' if name in _quorate_lines | map(attribute='vm') | list else 'running' -%}
+        {%- set vm = {'state': state, 'allow_replace': false} | combine(
+              _quorate_policy_defaults if quorate_reset_unlisted | bool else {},
+              dict(given.items() | rejectattr(1, 'none') | rejectattr(0, 'eq', 'xml')),
+              {'name': name}) -%}
+        {%- set _ = vms.append(vm | combine({'after': vm.after | map('string') | list} if 'after' in vm else {})) -%}
       {%- endfor -%}
       {{ vms }}
     _quorate_declared_groups: >-

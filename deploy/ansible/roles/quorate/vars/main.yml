@@ -19,7 +19,8 @@ _quorate_absent_vms: >-
 # The command that defines the VM named `item`. The host that has a known VM sees its local disks.
 _quorate_define: >-
   {{ ['vm', 'define', '-', '--json']
-     + (['--node=' ~ _quorate_known_vms[item].keeper] if item in _quorate_known_vms else ['--stopped', '--anywhere']) }}
+     + (['--node=' ~ _quorate_known_vms[item].keeper] if item in _quorate_known_vms else ['--stopped', '--anywhere'])
+     + (['--force'] if (_quorate_declared_vms | selectattr('name', 'eq', item) | first).allow_replace | bool else []) }}
 
 # What that command printed and why it failed, for its registered result `item`.
 _quorate_answer: "{{ item.stdout | from_json if item.stdout | default('') is match('{') else {} }}"
@@ -27,9 +28,9 @@ _quorate_refusal: >-
   {{ _quorate_answer.error.message ~ ' ' ~ _quorate_answer.error.hint if 'error' in _quorate_answer
      else item.stderr | default('', true) or item.msg | default('The command failed.') }}
 
-# The flags of `quorate vm policy` for the VM `item`. They reset what it does not list.
+# The flags of `quorate vm policy` for the VM `item`.
 _quorate_policy_flags: >-
-  {%- set flags = ['--clear-rules'] -%}
+  {%- set flags = ['--clear-rules'] if quorate_reset_unlisted | bool else [] -%}
   {%- for key, value in item.items() if key not in ['name', 'state', 'allow_replace'] -%}
     {%- if value is boolean -%}
       {%- set text = 'yes' if value else 'no' -%}
@@ -43,9 +44,8 @@ _quorate_policy_flags: >-
   {%- endfor -%}
   {{ flags }}
 
-_quorate_vm_defaults:
-  state: running
-  allow_replace: false
+# With quorate_reset_unlisted, a VM gets these unless it lists others.
+_quorate_policy_defaults:
   prio: 0
   move: live
   relocate_after: default
