@@ -42,6 +42,18 @@ function secondsToStart(master: MasterBench): number {
   return ((master.state.masterState?.table["a"]?.notBeforeUs ?? 0) - fromUs) / SECOND_US;
 }
 
+it.each([
+  [1, 3],
+  [3, 1],
+])("a host with a release before 1.1.0 gets no VM: not node %i, but node %i", (older, other) => {
+  const master = cluster(undefined);
+  report(master, older, { features: ["cluster-records"] });
+  master.advance(ALL);
+  lose(master);
+  master.advance([1, 3], 20 * SECOND_US);
+  expect(master.runsAt().filter((node) => node !== 2)).toEqual([other]);
+});
+
 describe("the lease grace", () => {
   it.each([
     [0, 0],

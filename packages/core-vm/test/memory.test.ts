@@ -152,8 +152,8 @@ describe("a VM where it last ran", () => {
   });
 
   it.each([
-    [["safe-defaults"], null],
-    [[], mentioning("not enough memory")],
+    [["lease-grace", "safe-defaults"], null],
+    [["lease-grace"], mentioning("not enough memory")],
   ])("may be restarted on an overcommitted host with the features %j: %s", (features, why) => {
     const master = new MasterBench({ policy: { ...OPEN_POLICY, blocked: [1, 3] } });
     const started = { definition: "", gated: true };

@@ -2,11 +2,12 @@ import {
   CLOCK_RATE_ERROR,
   doubtsOf,
   doubtsText,
+  isUnsupportedRelease,
   type NodeId,
   type ReasonCode,
+  unmanagedMemoryMib,
   type VmId,
   type VmRecord,
-  unmanagedMemoryMib,
 } from "@quorate/contracts";
 import { hostBeforeBoot, waitsForBoot } from "./cold-start.ts";
 import { waitsForDesired } from "./start-blockers/records.ts";
@@ -217,6 +218,8 @@ export function candidateNodes(context: RelocatorContext, evenIfFull: readonly N
   return context.quorumStatus.members.flatMap((node) => {
     const report = reportOf(context, node);
     if (report === null || report.hypervisorSilent === true || isFenced(context, node)) return [];
+    // Such a host may not know how to fence the VM.
+    if (isUnsupportedRelease(report)) return [];
     if (isLeaving(context, node) || (lacksDisk(context, node) && !evenIfFull.includes(node))) return [];
     const hugepages = context.state.hugepages?.free[node];
     const { table } = context.masterState;
