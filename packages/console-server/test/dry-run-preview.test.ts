@@ -3,14 +3,7 @@ import { dryRunPreview } from "../src/actions/dry-run-preview.ts";
 
 describe("the preview of an adoption", () => {
   it.each([
-    [
-      JSON.stringify({
-        node: 4,
-        planned: [],
-        left: [{ vm: "web", why: "it is paused", hint: "Resume it." }],
-      }),
-      /paused.*node 4.*Resume/,
-    ],
+    [JSON.stringify({ preview: { effects: [], obstacles: ["It is paused."] } }), /paused/],
     [JSON.stringify({ error: { message: "There is no master.", hint: "Wait." } }), /no master.*Wait/],
     ["", /without a plan/],
   ])("promises nothing after the output '%s'", (stdout, why) => {

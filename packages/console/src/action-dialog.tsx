@@ -19,6 +19,8 @@ import { isOffered, session } from "./session.ts";
 
 /** This matches the node's own limit, which would reject a larger definition too. */
 const DEFINITION_LIMIT_BYTES = 256 * 1024;
+/** The preview of a definition runs a command on the host, which must not happen for each key. */
+const TYPING_PAUSE_MS = 500;
 
 const FAILED = { tone: "bad", text: "It failed." } as const;
 const UNKNOWN = { tone: "unknown", text: "Its result is unknown." } as const;
@@ -112,15 +114,20 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
   });
   const request = { ...action, ...Object.fromEntries(sent) };
   const { xml } = values.value;
-  // The definition is left out of the preview request. It is too long for a query string, and does not affect the
-  // preview.
-  const previewRequest = xml === undefined ? request : { ...request, xml: "" };
   const isFilled = sent.every(([, value]) => value !== "") && (sent.length > 0 || fields.length === 0);
   const isTooLarge = new Blob([xml ?? ""]).size > DEFINITION_LIMIT_BYTES;
+  // A definition is too long for a query string, and only an operator gets its plan.
+  const isPosted = xml !== undefined && isFilled && !isTooLarge && session.value?.role === "operator";
+  const query = queryOf(xml === undefined ? request : { ...request, xml: "" });
   const { answer, failure } = useAnswer<ActionPreview>(
-    isFilled || xml !== undefined ? `actions?${queryOf(previewRequest)}` : null,
+    isPosted ? "actions/preview" : isFilled || xml !== undefined ? `actions?${query}` : null,
     // An operator may get a more exact preview.
     session.value?.role,
+    0,
+    {
+      payload: isPosted ? request : undefined,
+      delayMs: action["action"] === "vm.define" ? TYPING_PAUSE_MS : 0,
+    },
   );
   const hosts = hostNames.value.keeping([request["vm"] ?? ""]);
   // The dialog calls the host by its name, so that name is what confirms it.

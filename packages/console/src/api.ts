@@ -42,15 +42,17 @@ export function failureOf(body: unknown): Failure {
 
 /**
  * Fetches `path`, and again whenever `when` changes and every `everyMs` (0 turns polling off). A null path fetches
- * nothing.
+ * nothing. With a `payload` the request is a POST. With `delayMs` it is sent once it has not changed for that long.
  */
 export function useAnswer<Answer>(
   path: string | null,
   when: unknown = null,
   everyMs = 0,
+  { payload, delayMs = 0 }: { payload?: object | undefined; delayMs?: number } = {},
 ): FetchResult<Answer> {
-  const result = useSignal<FetchResult<Answer> & { path: string | null }>({
-    path: null,
+  const request = JSON.stringify([path, payload]);
+  const result = useSignal<FetchResult<Answer> & { request: string | null }>({
+    request: null,
     answer: null,
     failure: null,
   });
@@ -61,22 +63,23 @@ export function useAnswer<Answer>(
     const poll = async () => {
       let now: FetchResult<Answer>;
       try {
-        now = { answer: await ask<Answer>(path), failure: null };
+        now = { answer: await ask<Answer>(path, payload), failure: null };
       } catch (error) {
         now = { answer: null, failure: error as Failure };
       }
       if (isOver) return;
-      result.value = { path, ...now };
+      result.value = { request, ...now };
       if (everyMs > 0) timer = setTimeout(() => void poll(), everyMs);
     };
-    void poll();
+    if (delayMs > 0) timer = setTimeout(() => void poll(), delayMs);
+    else void poll();
     return () => {
       isOver = true;
       clearTimeout(timer);
     };
-  }, [path, when, everyMs]);
+  }, [request, when, everyMs]);
   // The answer to an earlier request must not be shown for the current one.
-  return result.value.path === path ? result.value : { answer: null, failure: null };
+  return result.value.request === request ? result.value : { answer: null, failure: null };
 }
 
 export function queryOf(parameters: Record<string, string>): string {

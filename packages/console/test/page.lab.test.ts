@@ -81,6 +81,22 @@ it("sends only the edited fields of a policy", async () => {
   expect((await preview).url()).not.toContain("move=");
 });
 
+it("shows the plan of a pasted definition, and never that of an earlier text", async () => {
+  const page = await open("do=define");
+  await page.route("**/api/v1/actions/preview", async (route) => {
+    const { xml } = route.request().postDataJSON() as { xml: string };
+    await route.fulfill({
+      json: { effects: [`Plan of ${xml}`], obstacles: [], command: "quorate", typed: null },
+    });
+  });
+  const text = page.getByLabel("As virsh dumpxml prints it");
+  await text.fill("<a/>");
+  await page.getByText("Plan of <a/>").waitFor();
+  await text.fill("<b/>");
+  expect(await page.getByText("Plan of <a/>").count()).toBe(0);
+  await page.getByText("Plan of <b/>").waitFor();
+});
+
 it("shuts down the selected VMs by keyboard, three at a time, and none that the filter hides", async () => {
   const page = await open("page=vms");
   const stopped: string[] = [];

@@ -48,6 +48,8 @@ export * from "./vm/firmware.ts";
 export * from "./vm/health.ts";
 export * from "./vm/lease-grace.ts";
 export * from "./vm/leftovers.ts";
+export type { DiscoveredDomain } from "./vm/discovered-domain.ts";
+export { lackText } from "./vm/lack-text.ts";
 export * from "./vm/offers.ts";
 export * from "./vm/rules.ts";
 export type { VmRuleType } from "./vm/rule-declarations.ts";

@@ -113,7 +113,13 @@ export {
   withSecondCopy,
 } from "./replication/commands/replicate.ts";
 export { type CommandSubject, seeVm } from "./replication/commands/subject.ts";
-export { copyToKeep, isSingle, withEnding, withPlainDisks } from "./replication/commands/unreplicate.ts";
+export {
+  copyLines,
+  copyToKeep,
+  isSingle,
+  withEnding,
+  withPlainDisks,
+} from "./replication/commands/unreplicate.ts";
 export { chooseCopy } from "./replication/commands/use-copy.ts";
 export { accessTo, isReleased, maySwitch } from "./replication/current.ts";
 export { type LinkPlan, planEncryption } from "./replication/encryption.ts";
@@ -158,6 +164,8 @@ export {
   verificationOf,
   whyNotComparable,
 } from "./verification/pair.ts";
+export { type AdoptionFacts, adoptionSentences, type AdoptionStep, planAdoption } from "./commands/adopt.ts";
+export { definitionToManage, unmanagedError } from "./commands/unmanaged-domain.ts";
 export { changedMeanwhile, type DefineRequest, planDefine } from "./commands/define.ts";
 export { movingTo } from "./master/describe.ts";
 export {
@@ -204,10 +212,13 @@ export { endsHold, refuseHeld, refuseToHold } from "./commands/hold.ts";
 export {
   dependenciesAfterRelease,
   processToHandBack,
+  recordToHandBack,
   refuseToHandBack,
   undoneRelease,
-  unsettledVm,
-} from "./commands/release.ts";
+} from "./commands/hand-back.ts";
+export { planProtect, type ProtectionFailure, protectionOutcome } from "./commands/protect.ts";
+export { planRelease, type ReleasePlan, releaseSentences, undoSentences } from "./commands/release.ts";
+export { planImageChoice } from "./commands/choose-images.ts";
 export { batchesOf, unchangedSpans, whyNotOverwritable } from "./verification/repair.ts";
 export { bytesOf, joined, unitsOf } from "./verification/spans.ts";
 export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./planner/planner.ts";

@@ -1,6 +1,7 @@
-import { doubtsText, switchedBy } from "@quorate/contracts";
+import { doubtsText, switchedBy, type VmRecord } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
+import { planImageChoice } from "../src/commands/choose-images.ts";
 import { DOUBT } from "./support/disk-doubt-cases.ts";
 import { record } from "./support/master-bench.ts";
 
@@ -23,6 +24,24 @@ describe("the choice of images", () => {
 
   it.each([[["/a"]], [["/a", "/b"]], [["/a", "/x"]], [["/a", "/c", "/x"]]])("is refused for %j", (images) => {
     expect(() => switchedBy(waiting, images)).toThrow(mentioning("vda", "vdb"));
+  });
+
+  it("is refused until the VM's host has given it up", () => {
+    const choose = (released: VmRecord["released"]) => {
+      const storedOf = () => ({ node: 2, record: { ...waiting, released } });
+      const view = {
+        node: 1,
+        nodes: [1, 2],
+        members: [1, 2],
+        reports: [],
+        desired: {},
+        followsTools: false,
+        storedOf,
+      };
+      return planImageChoice(view, "a", ["/c", "/b"]).switched;
+    };
+    expect(choose({ to: null })).toEqual([DOUBT]);
+    expect(() => choose(null)).toThrow(mentioning("still on node 2"));
   });
 
   it("is refused without a doubt", () => {

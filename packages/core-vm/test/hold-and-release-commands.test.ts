@@ -5,10 +5,11 @@ import { endsHold, type HoldFacts, refuseToHold } from "../src/commands/hold.ts"
 import {
   dependenciesAfterRelease,
   processToHandBack,
+  recordToHandBack,
   refuseToHandBack,
-  type ReleaseFacts,
+  type HandBackFacts,
   undoneRelease,
-} from "../src/commands/release.ts";
+} from "../src/commands/hand-back.ts";
 import { record } from "./support/master-bench.ts";
 
 const STOPPED: Partial<VmRecord> = { wanted: "stopped", released: { to: null } };
@@ -54,7 +55,7 @@ describe("vm hold", () => {
 });
 
 describe("vm release", () => {
-  const release = (change: Partial<VmRecord>, facts: Partial<ReleaseFacts>) => () =>
+  const release = (change: Partial<VmRecord>, facts: Partial<HandBackFacts>) => () =>
     refuseToHandBack(record(change), {
       uuid: "its-uuid",
       peers: PEERS,
@@ -75,16 +76,27 @@ describe("vm release", () => {
     },
   );
 
-  it.each<[Partial<VmRecord>, Partial<ReleaseFacts>, string, string]>([
+  it.each<[Partial<VmRecord>, Partial<HandBackFacts>, string, string]>([
     [{ ...STOPPED, hold: HOLD }, {}, "MACHINE_BUSY", "vm hold --end a"],
     [{ wanted: "stopped" }, {}, "MACHINE_BUSY", "vm show a"],
     [{ ...STOPPED, wanted: "running" }, {}, "MACHINE_BUSY", "vm show a"],
     [{}, { peers: { nodes: [2], reports: { 2: { leftovers } } } }, "UNSAFE", "its-uuid"],
     [STOPPED, { hasSavedState: true }, "MACHINE_BUSY", "virsh start a"],
+    [STOPPED, { clash: { what: "a free name", remedy: "Rename it." } }, "MACHINE_EXISTS", "Rename it."],
     [{}, { watchdogVms: ["a"] }, "MACHINE_BUSY", "quorate vm stop --wait a"],
     [{}, { watchdogVms: ["b", "old db"] }, "MACHINE_BUSY", "quorate vm stop --wait b 'old db'"],
   ])("is refused for %j and %j", (change, facts, code, hint) => {
     expect(release(change, facts)).toThrow(refusal(code, hint));
+  });
+
+  it("takes only a managed or released VM of this host", () => {
+    const take =
+      (change: Partial<VmRecord>, node = 1) =>
+      () =>
+        recordToHandBack("a", { node, record: record(change) }, 1);
+    expect(take({ wanted: "undefined", handedBack: { process: null } })).not.toThrow();
+    expect(take({ wanted: "undefined" })).toThrow(refusal("MACHINE_UNKNOWN", "vm list"));
+    expect(take({}, 2)).toThrow(refusal("MACHINE_BUSY", "vm show a"));
   });
 
   it("hands back no process that the host does not know as the VM's", () => {

@@ -77,7 +77,7 @@ export {
   verificationText,
 } from "./vm/verification-texts.ts";
 export { replicateNotes } from "./vm/replicate-hint.ts";
-export { lackText, lackWithRemedy, offerNotes } from "./vm/offers.ts";
+export { lackWithRemedy, offerNotes } from "./vm/offers.ts";
 export { parseDuration, parseMoment } from "./parse-time.ts";
 export { readNotifiedShutdown, storeNotifiedShutdown } from "./notified-shutdown.ts";
 export { recentStops, recentStopsText } from "./vm/recent-stops.ts";
@@ -165,7 +165,7 @@ export { brokenGroups, groupWarnings } from "./vm/broken-groups.ts";
 export { healthText } from "./vm/health.ts";
 export { failbackText } from "./vm/failback-text.ts";
 export { openScreen, type RemoteScreen } from "./vm/screen.ts";
-export { fetchUnmanagedVms, type UnmanagedVms, UnmanagedVmsSchema } from "./vm/unmanaged.ts";
+export { discoverDomains, fetchUnmanagedVms, type UnmanagedVms, UnmanagedVmsSchema } from "./vm/unmanaged.ts";
 export { type LeaseLapses, LeaseLapsesSchema, isNetworkLapse, readLeaseLapses } from "./lease-lapses.ts";
 export { stopNotes } from "./vm/stops.ts";
 export {

@@ -58,7 +58,7 @@ const cutBus = () => rmSync(join(host.directory, "bus.json"));
 describe("a role", () => {
   it.each([
     ["stranger", null, []],
-    ["viewer", ["GET /vm/screen", "POST /actions"], []],
+    ["viewer", ["GET /vm/screen", "POST /actions", "POST /actions/preview"], []],
     ["vm-operator", [], DAILY],
     ["operator", [], Object.keys(FIELDS)],
   ])(
@@ -74,6 +74,7 @@ describe("a role", () => {
       expect(routes.filter((route) => !route.startsWith("GET ")).sort()).toEqual([
         "DELETE /session",
         "POST /actions",
+        "POST /actions/preview",
         "POST /session",
       ]);
       const refused = [];

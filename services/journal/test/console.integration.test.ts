@@ -351,6 +351,15 @@ describe("the console of a node whose other services are down", () => {
       expect([large.code, JSON.parse(large.text)]).toMatchObject([code, { error: { code: "USAGE" } }]);
     }
     expect((await post("/api/v1/actions", { action: "vm.define" }, { cookie })).code).toBe(400);
+    const planned = await post(
+      "/api/v1/actions/preview",
+      { action: "vm.define", xml: "name=web" },
+      { cookie },
+    );
+    expect(JSON.parse(planned.text)).toMatchObject({
+      effects: [],
+      obstacles: [expect.stringContaining("is not XML")],
+    });
     expect(orders()).toHaveLength(before);
     const preview = await answer("/api/v1/actions?action=vm.define&xml=");
     expect(JSON.parse(preview.text)).toMatchObject({ command: "quorate vm define definition.xml" });

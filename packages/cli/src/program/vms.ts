@@ -12,7 +12,7 @@ import { dumpDefinition } from "../commands/vm/dumpxml.ts";
 import { listVms, planVms, showVm } from "../commands/vm/vms.ts";
 import { cancelMove, moveVm, type MoveOptions } from "../commands/vm/move.ts";
 import { protectVms } from "../commands/vm/protection.ts";
-import { type ReleaseOptions, releaseVms } from "../commands/vm/release.ts";
+import { releaseVms } from "../commands/vm/release.ts";
 import { renameVm } from "../commands/vm/rename.ts";
 import { withToleranceWarning } from "../commands/vm/tolerance-warning.ts";
 import { showUri } from "../commands/vm/libvirt-uri.ts";
@@ -129,9 +129,7 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
     .option("--undo", "manage them again, unless they have been shut down since")
     .option("--yes", "do not ask for confirmation");
   setAction(releasing, (options) =>
-    withDialogue(options, output, (dialogue) =>
-      releaseVms(dialogue, releasing.args, { ...releasing.opts<ReleaseOptions>(), ...options }),
-    ),
+    withDialogue(options, output, (dialogue) => releaseVms(dialogue, releasing.args, releasing.opts())),
   );
   const renaming = withNodeOptions(vm.command("rename"), "act")
     .description("rename a stopped VM, in its rules and groups too")

@@ -3,14 +3,18 @@ import { QuorateError } from "@quorate/contracts";
 import { revisionDigest } from "@quorate/corosync-conf";
 import { known } from "@quorate/queries/test/vm-fixture";
 import type { Bus } from "@quorate/runtime";
-import { CLUSTER_CONF } from "@quorate/testing";
+import { CLUSTER_CONF, mentioning } from "@quorate/testing";
 import { beforeEach, expect, it } from "vitest";
 import { runProgram } from "../run-program.ts";
 import { quorum } from "../status-fixture.ts";
 import { RUNNING_DOMAINS } from "./domain-fixture.ts";
 import { LocalBus } from "./local-bus.ts";
 
-const PLANNED = { planned: [{ vm: "web5", to: 2 }], left: [] };
+const PLANNED = {
+  planned: [{ vm: "web5", to: 2 }],
+  left: [],
+  preview: { effects: [mentioning("from node 4 to node 2")], obstacles: [] },
+};
 
 let node: LocalBus;
 let here: Bus;

@@ -220,14 +220,6 @@ it("vm forget succeeds if the request without an answer has forgotten the VM", a
   expect(await quorate("vm", "forget", "a")).toMatchObject({ code: 0, json: { wanted: "undefined" } });
 });
 
-it("vm unprotect does not say that a VM stays protected if its host may have got the request", async () => {
-  bus.serve("failover-actuator", "machine-protection", () => {
-    throw unconfirmed();
-  });
-  const { json } = await quorate("vm", "unprotect", "a");
-  expect(json.error.message).toEqual(mentioning("not known", "node 4"));
-});
-
 describe("a command whose output is closed", () => {
   async function withoutReader(...args: string[]): Promise<unknown> {
     await bus.barrier();

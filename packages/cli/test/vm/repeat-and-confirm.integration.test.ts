@@ -1,4 +1,4 @@
-/** VM commands that have nothing to do, that ask first, or that need a host which is away. */
+/** VM commands that have nothing to do, or that ask first. */
 import { revisionDigest } from "@quorate/corosync-conf";
 import { known } from "@quorate/queries/test/vm-fixture";
 import { CLUSTER_CONF, mentioning } from "@quorate/testing";
@@ -17,7 +17,6 @@ beforeAll(async () => {
   await node.start();
   const [here, master] = await Promise.all([node.connect(4), node.connect(2)]);
   const ref = { term: 1, version: 1, digest: revisionDigest(CLUSTER_CONF) };
-  const fences = [{ node: 8, verdict: "yes" as const, atUs: 0 }];
   here.serve("config-distributor", "status", () => ({
     stored: ref,
     committed: ref,
@@ -25,8 +24,7 @@ beforeAll(async () => {
     text: CLUSTER_CONF,
     problems: [],
   }));
-  here.serve("quorum-evaluator", "status", () => ({ quorum: { ...quorum, leader: 2, fences: [] } }));
-  master.serve("quorum-evaluator", "status", () => ({ quorum: { ...quorum, leader: 2, fences } }));
+  here.serve("quorum-evaluator", "status", () => ({ quorum: { ...quorum, leader: 2 } }));
   for (const bus of [here, master]) {
     bus.serve("failover-actuator", "machines", () => known());
     bus.serve("failover-actuator", "machine-discover", () => ({ domains: [], processor: "EPYC" }));
@@ -54,8 +52,20 @@ it("vm adopt succeeds if the VM is managed already, on whichever host", async ()
   expect([code, JSON.parse(out)]).toMatchObject([0, { adopted: [], left: [], unchanged: ["web"] }]);
 });
 
-it.each(["release", "unprotect"])("vm %s on a slave names the host that is away", async (command) => {
-  expect((await quorate("vm", command, "web")).errors).toMatch(/node 8 is away/i);
+it("vm release shows the plans of all VMs, and sends one request for each once that is confirmed", async () => {
+  const declined = await quorate("vm", "release", "web", "OLD");
+  expect([declined.out + declined.errors, commands]).toEqual([
+    mentioning("The plan to release it.", "--yes"),
+    [],
+  ]);
+  await quorate("vm", "release", "web", "OLD", "--yes");
+  expect(commands).toEqual(["release web", "release old"]);
+});
+
+it("vm unprotect is one request for all VMs that it names", async () => {
+  const { out } = await quorate("vm", "unprotect", "web", "WEB", "raw", "--json");
+  expect(commands).toEqual(["protect web,raw"]);
+  expect(JSON.parse(out).machines).toEqual(["web", "raw"].map((vm) => ({ vm, node: 4, protected: false })));
 });
 
 it("vm forget asks before it shuts a VM down, but not for one that is off, and not in a script", async () => {

@@ -25,5 +25,6 @@ export function serveCommands(
 }
 
 export function vmsOf(command: VmCommand): string[] {
+  if (command.kind === "protect") return command.names === "all" ? [] : command.names;
   return "vms" in command ? command.vms : [command.vm];
 }

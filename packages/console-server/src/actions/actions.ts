@@ -83,16 +83,21 @@ export type Action = z.infer<typeof ActionSchema>;
 /** The file in the command's working directory that holds an uploaded definition. */
 export const DEFINITION_FILE = "definition.xml";
 
+export function definitionOf(action: Action): string | null {
+  return action.action === "vm.define" ? (action.xml ?? null) : null;
+}
+
 /** An action that only its command can plan. */
 export type PlannedAction = Extract<
   Action,
-  { action: "vm.adopt" | "rebalance" | "node.reboot" | "config.restore" }
+  { action: "vm.adopt" | "vm.define" | "rebalance" | "node.reboot" | "config.restore" }
 >;
 
-export type VmAction = Extract<Action, { action: `vm.${string}` }>;
+/** An action on a managed VM, which the failover-actuator plans. */
+export type VmAction = Exclude<Extract<Action, { action: `vm.${string}` }>, PlannedAction>;
 
 export function isVmAction(action: Action): action is VmAction {
-  return action.action.startsWith("vm.");
+  return action.action.startsWith("vm.") && !isPlanned(action);
 }
 
 export function isForced(action: Action): boolean {
@@ -100,11 +105,14 @@ export function isForced(action: Action): boolean {
 }
 
 export function isPlanned(action: Action): action is PlannedAction {
-  return ["vm.adopt", "rebalance", "node.reboot", "config.restore"].includes(action.action);
+  return ["vm.adopt", "vm.define", "rebalance", "node.reboot", "config.restore"].includes(action.action);
 }
 
 function plannedArguments(action: PlannedAction, mode: "--yes" | "--dry-run"): string[] {
+  const dryRun = mode === "--dry-run" ? [mode] : [];
   switch (action.action) {
+    case "vm.define":
+      return ["vm", "define", action.vm === undefined ? DEFINITION_FILE : `--domain=${action.vm}`, ...dryRun];
     case "vm.adopt":
       return ["vm", "adopt", "--node", String(action.node), mode, ...positional(action.vm)];
     case "rebalance":
@@ -123,7 +131,7 @@ function plannedArguments(action: PlannedAction, mode: "--yes" | "--dry-run"): s
       return [
         ...["config", "restore", action.digest.slice(0, 12)],
         ...(isSet(action.force) ? ["--force"] : []),
-        ...(mode === "--dry-run" ? [mode] : []),
+        ...dryRun,
       ];
   }
 }
@@ -165,7 +173,6 @@ function argumentsOf(action: Action): string[] {
     case "vm.policy":
       return ["vm", "policy", ...policyOptions(action), ...positional(action.vm)];
     case "vm.define":
-      return ["vm", "define", action.vm === undefined ? DEFINITION_FILE : `--domain=${action.vm}`];
     case "vm.adopt":
     case "rebalance":
     case "config.restore":

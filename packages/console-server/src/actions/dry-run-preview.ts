@@ -7,11 +7,7 @@ const SentencesSchema = ActionPreviewSchema.pick({ effects: true, obstacles: tru
 type Sentences = z.infer<typeof SentencesSchema>;
 
 const RefusalSchema = z.object({ error: z.object({ message: z.string(), hint: z.string() }) });
-const AdoptionSchema = z.object({
-  node: z.int(),
-  planned: z.array(z.object({ vm: z.string(), to: z.int() })),
-  left: z.array(z.object({ vm: z.string(), why: z.string(), hint: z.string() })),
-});
+const PreviewSchema = z.object({ preview: SentencesSchema }).transform(({ preview }) => preview);
 
 const RestorationSchema = z.object({
   warnings: z.array(z.string()),
@@ -19,7 +15,8 @@ const RestorationSchema = z.object({
 });
 
 const READERS: Record<PlannedAction["action"], z.ZodType<Sentences>> = {
-  "vm.adopt": AdoptionSchema.transform(adoptionSentences),
+  "vm.adopt": PreviewSchema,
+  "vm.define": PreviewSchema,
   rebalance: MovePlanSchema.transform(rebalanceSentences),
   "config.restore": RestorationSchema.transform(({ warnings, changes }) => ({
     effects: [
@@ -41,20 +38,6 @@ export function dryRunPreview(action: PlannedAction["action"], stdout: string): 
   } catch {
     return { effects: [], obstacles: ["The command ended without a plan. Run it on a host with --dry-run."] };
   }
-}
-
-function adoptionSentences(plan: z.infer<typeof AdoptionSchema>): Sentences {
-  return {
-    effects: plan.planned.map(({ vm, to }) =>
-      to === plan.node
-        ? `Quorate manages ${vm} from now on. It stays off until it is started.`
-        : `Quorate manages ${vm} from now on. It is live-migrated from node ${plan.node} to node ${to}, into a process that Quorate can fence. Its guest keeps running.`,
-    ),
-    obstacles: plan.left.map(
-      ({ vm, why, hint }) =>
-        `${vm} cannot be adopted now: ${why.replace(/\.$/, "")}. What to do on node ${plan.node}: ${hint}`,
-    ),
-  };
 }
 
 const PLAN_ENDS: Record<MovePlan["end"], string> = {

@@ -1,4 +1,4 @@
-/** The previews of actions on hosts, groups and the cluster. Those of actions on a VM are in `vm-previews.ts`. */
+/** The previews of actions on hosts, groups and the cluster. Those of actions on a managed VM are in `vm-previews.ts`. */
 import type { ActionPreview, NodeId } from "@quorate/contracts";
 import {
   localTime,
@@ -59,6 +59,9 @@ function previewDetails(action: ClusterAction, inputs: PreviewInputs): PartialPr
     case "group.change":
     case "group.remove":
       return groupPreview(action, inputs.machines?.machines ?? []);
+    case "vm.adopt":
+    case "vm.define":
+      return { effects: [PLAN_NEEDS_LOGIN], obstacles: [] };
     case "rebalance":
       return {
         effects: ["VMs are live-migrated to satisfy rules and even out the hosts.", PLAN_NEEDS_LOGIN],

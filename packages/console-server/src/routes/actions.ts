@@ -15,6 +15,7 @@ import {
   ActionSchema,
   commandLineOf,
   commandsOf,
+  definitionOf,
   dryRunArguments,
   isPlanned,
 } from "../actions/actions.ts";
@@ -33,8 +34,10 @@ const OutputLineSchema = z.union([z.object({ text: z.string() }), z.object({ exi
 /** This fits a VM's definition even if JSON escapes each of its characters as two. */
 const ACTION_BYTES_LIMIT = 2 * DEFINITION_LIMIT_BYTES + 1024;
 
+const TOO_LARGE = refusal("The body is too large.");
 const TOO_MANY = refusal("Too many requests at once; try again later.");
 const NamedActionSchema = ActionSchema.meta({ id: "Action", type: "object" });
+const NamedPreviewSchema = ActionPreviewSchema.meta({ id: "ActionPreview" });
 
 /** Previews and runs the users' commands. */
 export const actionRoutes: FastifyPluginAsyncZod = async (app) => {
@@ -45,9 +48,24 @@ export const actionRoutes: FastifyPluginAsyncZod = async (app) => {
       operationId: "get-actions",
       summary: "what the action would do, and its command",
       querystring: NamedActionSchema,
-      response: { ...responses(ActionPreviewSchema.meta({ id: "ActionPreview" })), 429: TOO_MANY },
+      response: { ...responses(NamedPreviewSchema), 429: TOO_MANY },
     },
     handler: (request) => previewAction(request.query, request),
+  });
+
+  // This is not a flag of the next route, because 1.1.0 would ignore the flag and run the action.
+  app.route({
+    method: "POST",
+    url: "/actions/preview",
+    schema: {
+      operationId: "preview",
+      summary: "Like GET /actions, for a definition that is too long for a URL. It changes nothing.",
+      body: NamedActionSchema,
+      response: { ...responses(NamedPreviewSchema), 413: TOO_LARGE, 429: TOO_MANY },
+    },
+    onRequest: [requireSameOrigin, requireVmOperator],
+    bodyLimit: ACTION_BYTES_LIMIT,
+    handler: (request) => previewAction(request.body, request),
   });
 
   app.route({
@@ -66,7 +84,7 @@ export const actionRoutes: FastifyPluginAsyncZod = async (app) => {
         },
         ...REFUSALS,
         409: refusal("The command failed."),
-        413: refusal("The body is too large."),
+        413: TOO_LARGE,
         429: TOO_MANY,
       },
     },
@@ -83,9 +101,18 @@ async function previewAction(action: Action, request: FastifyRequest): Promise<A
   // Others than operators must not use up the few commands that may run.
   const user = operatorOf(request);
   if (user === null) return preview;
+  const definition = definitionOf(action);
+  // The page asks before anything is pasted, to show the command.
+  if (definition === "") return { ...preview, effects: [] };
   commands.assertBelowLimit("operator");
   const issuer = issuerOf({ user, host: hostname(), via: "console", command: preview.command });
-  const { stdout } = await commands.run(dryRunArguments(action), { by: issuer, role: "operator" }, "json");
+  const { stdout } = await commands.run(
+    dryRunArguments(action),
+    { by: issuer, role: "operator" },
+    "json",
+    undefined,
+    definition,
+  );
   const planned = { ...preview, ...dryRunPreview(action.action, stdout) };
   return { ...planned, command: commandLineOf({ ...action, ...planned.limits }) };
 }
@@ -98,7 +125,7 @@ async function runAction(
   const { audit, commands } = request.server.backend;
   assertMayRun(request, action.action);
   const { by, role } = callerOf(request);
-  const definition = action.action === "vm.define" ? (action.xml ?? null) : null;
+  const definition = definitionOf(action);
   commands.assertBelowLimit(role, commandLimitOf(action));
   const command = commandLineOf(action);
   const message = `${by} gave a command in the console, from ${request.ip}: ${command}`;

@@ -34,6 +34,13 @@ export const VmCommandSchema = z.discriminatedUnion("kind", [
     placement: PlacementNameSchema.optional(),
   }),
   z.object({ kind: z.literal("forget"), vm: VmIdSchema, force }),
+  z.object({
+    kind: z.literal("protect"),
+    names: z.union([z.literal("all"), z.array(VmIdSchema)]),
+    /** False for `vm unprotect`. */
+    isWanted: z.boolean(),
+  }),
+  z.object({ kind: z.literal("release"), vm: VmIdSchema, undo: z.boolean() }),
   z.object({ kind: z.literal("rename"), vm: VmIdSchema, to: VmIdSchema }),
   z.object({
     kind: z.literal("policy"),
@@ -71,6 +78,16 @@ export const PlanSentencesSchema = z.object({
 });
 export type PlanSentences = z.infer<typeof PlanSentencesSchema>;
 
+/** What a VM's host says about the VM for `vm release`. */
+export const ReleasedVmSchema = z.object({
+  isRunning: z.boolean(),
+  /** What the VM still needs of Quorate. */
+  dependsOn: z.array(z.enum(["drbd", "nfs-client", "reservation", "storage-gate"])),
+  /** The paths of the logical volumes that Quorate has activated for it. */
+  volumes: z.array(z.string()),
+});
+export type ReleasedVm = z.infer<typeof ReleasedVmSchema>;
+
 /** What `vm policy` finds and changes. */
 export const PolicyChangeSchema = z.object({
   isChanged: z.boolean(),
@@ -93,3 +110,6 @@ export type PolicyChange = z.infer<typeof PolicyChangeSchema>;
 
 /** The VMs of one command are committed in batches of this size, each of which may wait for a quorum and for the hosts. */
 export const COMMAND_BATCH_SIZE = 50;
+
+/** A request about replicated disks may inspect the disks of two hosts, one after the other, and then wait for a quorum. */
+export const REPLICATION_LIMIT_MS = 100_000;

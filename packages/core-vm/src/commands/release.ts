@@ -1,112 +1,99 @@
-/** What `vm release` refuses and commits (ADR 81). */
+/** `vm release` (ADR 81), as the host on which it was given decides it. The VM's host adds the checks of `hand-back.ts`. */
 import {
-  type NodeId,
+  type PlanSentences,
   QuorateError,
   quotedForShell,
-  undefineCommand,
+  type ReleasedVm,
+  type VmCommandOf,
   type VmId,
-  type VmRecord,
-  type VmReport,
 } from "@quorate/contracts";
-import { runsUnprotected, type VmFacts } from "../agent/facts.ts";
-import { runsHandedBack } from "../placement.ts";
-import { refuseHeld } from "./hold.ts";
+import { type HostedVm, type ListedVm, type ProtectionFacts, requireListed } from "./protect.ts";
 
-export interface ReleaseFacts {
-  readonly uuid: string;
-  /** The other hosts, and the last report of each that has sent one. */
-  readonly peers: {
-    readonly nodes: readonly NodeId[];
-    readonly reports: Readonly<Record<NodeId, Pick<VmReport, "leftovers">>>;
-  };
-  readonly hasSavedState: boolean;
-  /** The VMs on the same host that rely on its watchdog. */
-  readonly watchdogVms: readonly VmId[];
+export interface ReleaseFacts extends Pick<ProtectionFacts, "away"> {
+  readonly listed: readonly (ListedVm & { readonly rules?: object | undefined })[];
+  readonly released: readonly HostedVm[];
 }
 
-interface Image {
-  readonly kind: string;
-  readonly source: string;
-  readonly storage?:
-    | { readonly kind: string; readonly fencing: string; readonly appearsAtStart?: boolean }
-    | null
-    | undefined;
+export interface ReleasePlan extends HostedVm {
+  readonly isManaged: boolean;
+  readonly shouldRun: boolean;
+  readonly hasRules: boolean;
+  /** The VM is unprotected before its release, or protected after the release is undone. */
+  readonly changesProtection: boolean;
 }
 
-/** Throws QuorateError unless the VM may be handed back to libvirt. */
-export function refuseToHandBack(record: VmRecord, facts: ReleaseFacts): void {
-  const { uuid, peers, hasSavedState, watchdogVms } = facts;
-  const { vm } = record;
-  refuseHeld(record);
-  if (!isStopped(record) && (record.wanted !== "running" || record.released !== null)) throw unsettledVm(vm);
-  const second = peers.nodes.find((node) => peers.reports[node]?.leftovers?.some((each) => each.vm === vm));
-  if (second !== undefined)
-    throw new QuorateError(
-      "UNSAFE",
-      `The libvirt of node ${second} has a definition of ${vm} too, and nothing would refuse its start.`,
-      `Run there: ${undefineCommand(uuid)}`,
-    );
-  if (hasSavedState)
-    throw new QuorateError(
-      "MACHINE_BUSY",
-      `libvirt has saved the memory of ${vm}, which it could not restore without Quorate.`,
-      `Run on its host first: virsh start ${quotedForShell(vm)}`,
-    );
-  // Unprotecting the VM would fail for this reason too, but only after the command has released other VMs.
-  if (!isStopped(record) && record.unprotected === undefined && watchdogVms.length > 0)
-    throw new QuorateError(
-      "MACHINE_BUSY",
-      `${vm} cannot be released while it runs: without a quorum, the watchdog resets its host to fence ${watchdogVms.join(", ")}.`,
-      `Run first: quorate vm stop --wait ${watchdogVms.map(quotedForShell).join(" ")}`,
-    );
+/** Throws QuorateError. */
+export function planRelease(
+  facts: ReleaseFacts,
+  { vm, undo }: Omit<VmCommandOf<"release">, "kind">,
+): ReleasePlan {
+  const plan = planOf(facts, vm, undo);
+  // A request to a host that has just died would wait for its whole timeout.
+  const isAway = facts.away?.includes(plan.node) === true;
+  const missing = isAway ? plan.node : plan.changesProtection && !undo ? facts.away?.[0] : undefined;
+  if (missing === undefined) return plan;
+  const why = isAway ? `${vm} is there` : "releasing a running VM needs all hosts";
+  const message = `Node ${missing} is away, and ${why}. Nothing was changed.`;
+  throw new QuorateError("MACHINE_BUSY", message, "Bring it back first. See: quorate status");
 }
 
-/** Returns null for a stopped VM. Throws QuorateError unless any other runs, and needs no lease any more. */
-export function processToHandBack(
-  record: VmRecord,
-  stamp: string | null,
-  facts: VmFacts | undefined,
-): string | null {
-  if (isStopped(record)) return null;
-  if (record.wanted !== "running" || stamp === null || facts === undefined || !runsUnprotected(facts))
-    throw unsettledVm(record.vm);
-  return stamp;
+function planOf({ listed, released }: ReleaseFacts, vm: VmId, undo: boolean): ReleasePlan {
+  const node = released.find((each) => each.vm === vm)?.node;
+  if (node !== undefined)
+    return { vm, node, isManaged: false, shouldRun: false, hasRules: false, changesProtection: undo };
+  const { keeper, wanted, unprotected, rules } = requireListed(listed, vm);
+  const shouldRun = wanted === "running";
+  const changesProtection = undo ? unprotected : shouldRun && !unprotected;
+  return { vm, node: keeper, isManaged: true, shouldRun, hasRules: rules !== undefined, changesProtection };
 }
 
-/** Returns the settings that manage a released VM again. Throws QuorateError once its process has ended. */
-export function undoneRelease(record: VmRecord, hasEnded: boolean): Pick<VmRecord, "wanted" | "handedBack"> {
-  if (runsHandedBack(record) && !hasEnded) return { wanted: "running", handedBack: undefined };
-  const { vm } = record;
-  const hint = `While it is off, run on its host: quorate vm adopt ${quotedForShell(vm)}`;
-  throw new QuorateError("MACHINE_BUSY", `${vm} does not run with a process that was released.`, hint);
-}
-
-function isStopped({ wanted, released }: VmRecord): boolean {
-  return wanted === "stopped" && released?.to === null;
-}
-
-export function unsettledVm(vm: string): QuorateError {
-  const hint = `Try again when it runs or is stopped. See: quorate vm show ${quotedForShell(vm)}`;
-  return new QuorateError("MACHINE_BUSY", `${vm} is being started, stopped or moved.`, hint);
-}
-
-/** What the VM still needs of Quorate's set-up, and the volumes that only Quorate has activated so far. */
-export function dependenciesAfterRelease(
-  disks: readonly { readonly images: readonly Image[] }[],
-  isRunning: boolean,
-) {
-  const images = disks.flatMap((disk) => disk.images);
-  const uses = (kind: string) => isRunning && images.some(({ storage }) => storage?.kind === kind);
-  const dependencies = [
-    ["drbd", uses("replicated")],
-    ["nfs-client", uses("nfs")],
-    ["reservation", images.some(({ storage }) => storage?.fencing === "storage")],
-    ["storage-gate", images.some(({ kind }) => kind === "network")],
-  ] as const;
+/** `found` is the answer of the VM's host. `copies` says what becomes of the copies of the VM's replicated disks. */
+export function releaseSentences(
+  { vm, node, isManaged, shouldRun, hasRules }: ReleasePlan,
+  found: ReleasedVm,
+  copies: readonly string[],
+): PlanSentences {
+  const name = quotedForShell(vm);
+  const needs = dependencyNotes(name, found).map((note) => `  ${note}`);
+  if (!isManaged) return outcomeOnly([`${vm} is released already, on node ${node}.`, ...needs]);
   return {
-    dependsOn: dependencies.flatMap(([name, applies]) => (applies ? name : [])),
-    volumes: images.flatMap(({ source, storage }) =>
-      storage?.kind === "san" && storage.appearsAtStart ? source : [],
-    ),
+    effects: [
+      `${vm} ${found.isRunning ? "keeps running" : "stays off"} on node ${node}, as a plain libvirt domain without failover.`,
+      ...copies,
+      ...needs,
+    ],
+    obstacles: [],
+    outcome: [
+      `${vm} is released. To start it with its host, run on node ${node}: virsh autostart ${name}`,
+      ...(hasRules ? [`  To remove its rules from the configuration: quorate vm forget ${name}`] : []),
+    ],
+    notes: shouldRun
+      ? [
+          "Until a running VM has been off once, do not save its memory, and take no snapshot after removing Quorate.",
+        ]
+      : [],
   };
+}
+
+export function undoSentences({ vm, isManaged }: ReleasePlan): PlanSentences {
+  return outcomeOnly([`Quorate manages ${vm} ${isManaged ? "already" : "again"}.`]);
+}
+
+function outcomeOnly(outcome: string[]): PlanSentences {
+  return { effects: [], obstacles: [], outcome, notes: [] };
+}
+
+/** Says what a released VM still needs of Quorate, and what ends that. */
+function dependencyNotes(name: string, { dependsOn, volumes }: ReleasedVm): string[] {
+  const restart = `which outlasts Quorate. One restart ends that: virsh shutdown ${name}, and when it is off, virsh start ${name}`;
+  const notes = {
+    drbd: `It writes through Quorate's DRBD device, ${restart}`,
+    "nfs-client": `It writes through Quorate's NFS client, ${restart}`,
+    reservation:
+      "It writes under its host's key in Quorate's reservation, which a fence of that host, or its reboot without Quorate, may remove. Removing the reservation ends that, without a restart: see san.md in the manual.",
+    "storage-gate":
+      "So that it can start again, Quorate's packet filter lets all unmanaged VMs of its host reach the network storage, until you adopt or undefine it. Only the start guard then keeps them off a managed VM's disks.",
+  };
+  const activation = `After each boot of its host, start its libvirt pool, or run: lvchange --activate y ${volumes.map(quotedForShell).join(" ")}`;
+  return [...dependsOn.map((each) => notes[each]), ...(volumes.length === 0 ? [] : [activation])];
 }

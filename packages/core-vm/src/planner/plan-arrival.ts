@@ -22,7 +22,7 @@ export interface PlanArrival {
   /** Why no host can take it now. Null if one can. */
   why: string | null;
   /** The hosts that have not yet reported to this master. They may do so in a moment. */
-  silent?: NodeId[];
+  silent?: NodeId[] | undefined;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { isUnsupportedRelease, type Problem, type ReceivedReason } from "@quorate/contracts";
+import { isUnsupportedRelease, lackText, type Problem, type ReceivedReason } from "@quorate/contracts";
 import { isOff } from "../vm/broken-groups.ts";
 import { copyProblemOf, lacksCopyElsewhere } from "../vm/copy-problems.ts";
 import { verificationProblemOf } from "../vm/verification-texts.ts";
@@ -19,7 +19,7 @@ import {
 } from "../vm/lines.ts";
 import type { ServiceReply } from "./snapshot.ts";
 import { lostStorages } from "./storages.ts";
-import { lackedEverywhere, lackProblems, lackText } from "../vm/offers.ts";
+import { lackedEverywhere, lackProblems } from "../vm/offers.ts";
 import { stateText, VmStates } from "../vm/state.ts";
 import type { VmsStatus, Status } from "./schema.ts";
 

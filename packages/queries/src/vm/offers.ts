@@ -1,5 +1,6 @@
 /** Which hosts could start a VM, for `vm list`, `vm define` and `status`. */
-import type { Problem, UnmetRequirement, NodeId, OfferSummary } from "@quorate/contracts";
+import type { NodeId, OfferSummary, Problem, UnmetRequirement } from "@quorate/contracts";
+import { lackText } from "@quorate/contracts/lack-text";
 import type { VmLine } from "./schema.ts";
 
 type VmOffers = NonNullable<VmLine["offers"]>;
@@ -37,21 +38,12 @@ export function isUnconfirmed({ offers }: Pick<VmLine, "offers">): boolean {
   return offers !== undefined && offers.able.length === 0 && offers.unchecked.length > 0;
 }
 
-function nodesText(nodes: readonly NodeId[]): string {
-  return `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(", ")}`;
-}
-
-/** `node 8 lacks the bridge br20` */
-export function lackText({ nodes, what }: UnmetRequirement): string {
-  return `${nodesText(nodes)} ${nodes.length === 1 ? "lacks" : "lack"} ${what}`;
-}
-
 export function lackWithRemedy(lack: UnmetRequirement): string {
   return `${lackText(lack)}. ${lack.remedy}`;
 }
 
 function uncheckedText(nodes: readonly NodeId[]): string {
-  return `it is not known whether ${nodesText(nodes)} can start it (not checked yet, or its UEFI variables or TPM state are not copied yet)`;
+  return `it is not known whether ${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(", ")} can start it (not checked yet, or its UEFI variables or TPM state are not copied yet)`;
 }
 
 /** The lines below the table of `vm list`. */

@@ -1,4 +1,4 @@
-/** The domains of all hosts that the console offers for adoption. */
+/** The hosts' unmanaged domains. */
 import { type NodeId, NodeIdSchema, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { z } from "zod";
@@ -22,6 +22,10 @@ export const UnmanagedVmsSchema = z.object({
 });
 export type UnmanagedVms = z.infer<typeof UnmanagedVmsSchema>;
 
+export function discoverDomains(bus: Bus, node: NodeId) {
+  return bus.request("failover-actuator", "machine-discover", node, {}, DISCOVER_LIMIT_MS);
+}
+
 export async function fetchUnmanagedVms(bus: Bus, nodes: readonly NodeId[]): Promise<UnmanagedVms> {
   const hosts = await Promise.all(nodes.map((node) => fetchFrom(bus, node)));
   return {
@@ -32,7 +36,7 @@ export async function fetchUnmanagedVms(bus: Bus, nodes: readonly NodeId[]): Pro
 
 async function fetchFrom(bus: Bus, node: NodeId): Promise<UnmanagedVms> {
   try {
-    const found = await bus.request("failover-actuator", "machine-discover", node, {}, DISCOVER_LIMIT_MS);
+    const found = await discoverDomains(bus, node);
     // The XML is left out, because it may hold passwords and viewers read this list.
     const domains = found.domains.map(({ name, state, meaning, problem }) => {
       const size = meaning === null ? null : { memoryMib: meaning.memoryMib, vcpus: meaning.vcpus };

@@ -292,6 +292,13 @@ describe("a repeated definition", () => {
     expect(await check(sameDisk)).toMatchObject({ changes: ["definition"], replaces: [] });
   });
 
+  it("is refused for a resource of Pacemaker, also by the check", async () => {
+    const host = await site.host(4, configFor([4]));
+    host.libvirt.resources.pacemakerVms = async () => ["vm1"];
+    for (const verb of ["machine-define-check", "machine-define"] as const)
+      await expect(ask(host, verb, {})).rejects.toThrow("Pacemaker");
+  });
+
   it("can be checked without effect, and is then refused as it would be", async () => {
     const host = await site.host(4, configFor([4]));
     const check = (change: object) => ask(host, "machine-define-check", change);

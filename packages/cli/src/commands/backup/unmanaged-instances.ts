@@ -2,7 +2,7 @@
 import { memoized, type NodeId, nullIfExpected, QuorateError, quotedForShell } from "@quorate/contracts";
 import { uuidOf } from "@quorate/host/identity";
 import type { Bus } from "@quorate/runtime";
-import { DISCOVER_LIMIT_MS } from "../vm/vms.ts";
+import { discoverDomains } from "@quorate/queries";
 
 export interface UnmanagedDomain {
   readonly node: NodeId;
@@ -15,13 +15,10 @@ export interface UnmanagedDomain {
 export async function askForUnmanaged(bus: Bus, nodes: readonly NodeId[]) {
   const answers = await Promise.all(
     nodes.map((node) =>
-      bus
-        .request("failover-actuator", "machine-discover", node, {}, DISCOVER_LIMIT_MS)
-        .then(
-          ({ domains }) =>
-            domains.map(({ name, state, xml }): UnmanagedDomain => ({ node, name, state, xml })),
-          nullIfExpected,
-        ),
+      discoverDomains(bus, node).then(
+        ({ domains }) => domains.map(({ name, state, xml }): UnmanagedDomain => ({ node, name, state, xml })),
+        nullIfExpected,
+      ),
     ),
   );
   return {

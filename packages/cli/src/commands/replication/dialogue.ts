@@ -7,9 +7,6 @@ import type { CommandResult, Output } from "../../output.ts";
 import { confirm as confirmPlan } from "../../prompt.ts";
 import { lineOf, withVms } from "../vm/vms.ts";
 
-/** A request may inspect the disks of two hosts, one after the other, and then wait for a quorum. */
-export const REPLICATION_LIMIT_MS = 100_000;
-
 export interface Dialogue {
   readonly bus: Bus;
   readonly nodeId: NodeId;

@@ -1,9 +1,10 @@
 /** `quorate vm grow`. Repeating it completes an interrupted one. */
 import { sizeText } from "@quorate/queries";
 import { issuer } from "@quorate/runtime";
+import { REPLICATION_LIMIT_MS } from "@quorate/contracts";
 import type { CommandResult } from "../../output.ts";
 import { lineOf } from "../vm/vms.ts";
-import { type Dialogue, fetchLines, linesText, REPLICATION_LIMIT_MS } from "./dialogue.ts";
+import { type Dialogue, fetchLines, linesText } from "./dialogue.ts";
 
 export async function growDisk(
   dialogue: Dialogue,

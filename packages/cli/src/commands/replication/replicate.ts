@@ -4,6 +4,7 @@ import {
   type NodeId,
   QuorateError,
   quotedForShell,
+  REPLICATION_LIMIT_MS,
   type ReplicationPlan,
 } from "@quorate/contracts";
 import { BEGINS_LATER } from "@quorate/queries";
@@ -12,7 +13,7 @@ import type { CommandResult } from "../../output.ts";
 import { nodeNamed } from "../vm/vms.ts";
 import { asFailure } from "../vm/outcomes.ts";
 import { CopyLog } from "./copy-log.ts";
-import { type Dialogue, forEachVm, linesText, REPLICATION_LIMIT_MS } from "./dialogue.ts";
+import { type Dialogue, forEachVm, linesText } from "./dialogue.ts";
 import { type Followed, followCopies } from "./follow.ts";
 import { planLines } from "./plan-text.ts";
 import { restartVm } from "./restart.ts";

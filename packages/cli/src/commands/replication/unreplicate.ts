@@ -1,7 +1,9 @@
 /** `quorate vm unreplicate`. Repeating it completes an interrupted one. */
 import { type Answer, issuer } from "@quorate/runtime";
+import { REPLICATION_LIMIT_MS } from "@quorate/contracts";
+import { copyLines } from "@quorate/core-vm";
 import type { CommandResult } from "../../output.ts";
-import { type Dialogue, forEachVm, REPLICATION_LIMIT_MS } from "./dialogue.ts";
+import { type Dialogue, forEachVm } from "./dialogue.ts";
 
 type Ending = Extract<Answer<"failover-actuator", "machine-unreplicate">, { ok: true }>;
 
@@ -22,7 +24,7 @@ export async function unreplicateVms(dialogue: Dialogue, names: readonly string[
   return { json: { machines }, text: "" };
 }
 
-export function requestEnding({ bus, nodeId }: Dialogue, vm: string, isDryRun: boolean): Promise<Ending> {
+function requestEnding({ bus, nodeId }: Dialogue, vm: string, isDryRun: boolean): Promise<Ending> {
   const request = { vm, isDryRun, by: issuer() };
   return bus.request("failover-actuator", "machine-unreplicate", nodeId, request, REPLICATION_LIMIT_MS);
 }
@@ -32,15 +34,5 @@ function planLines(vm: string, ending: Ending): string[] {
     `${vm} will no longer be replicated, so it cannot fail over:`,
     ...copyLines(ending),
     "  If it runs, it keeps running, and uses these disks directly from its next start.",
-  ];
-}
-
-/** Says what becomes of each copy. */
-export function copyLines({ node, paths, dropped }: Ending): string[] {
-  const fate =
-    dropped?.isDeleted === true ? "will be DELETED" : "is left there, and no longer kept up to date";
-  return [
-    `  Its disks will be on node ${node} only: ${paths.join(", ")}`,
-    ...(dropped === null ? [] : [`  The copy on node ${dropped.node} ${fate}: ${dropped.paths.join(", ")}`]),
   ];
 }

@@ -1,9 +1,9 @@
 /** `quorate vm use-copy`, the administrator's decision for a copy that is not known to be current. */
-import { quotedForShell } from "@quorate/contracts";
+import { quotedForShell, REPLICATION_LIMIT_MS } from "@quorate/contracts";
 import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { lineOf, nodeNamed } from "../vm/vms.ts";
-import { type Dialogue, fetchLines, linesText, REPLICATION_LIMIT_MS } from "./dialogue.ts";
+import { type Dialogue, fetchLines, linesText } from "./dialogue.ts";
 
 export async function useCopy(dialogue: Dialogue, name: string, host: string): Promise<CommandResult> {
   const { bus, nodeId } = dialogue;

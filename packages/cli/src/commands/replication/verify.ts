@@ -5,6 +5,7 @@ import {
   nullIfExpected,
   QuorateError,
   quotedForShell,
+  REPLICATION_LIMIT_MS,
   replicationOfStorage,
   type VerificationResult,
 } from "@quorate/contracts";
@@ -12,7 +13,7 @@ import { differenceRemedy, exactSizeText, progressText, sizeText, type VmLine } 
 import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { lineOf, nodeNamed } from "../vm/vms.ts";
-import { type Dialogue, fetchLines, linesText, REPLICATION_LIMIT_MS } from "./dialogue.ts";
+import { type Dialogue, fetchLines, linesText } from "./dialogue.ts";
 
 const SERVICE = "failover-actuator";
 const POLL_MS = 1000;

@@ -2,13 +2,14 @@ import { fetchVmKnowledge, vmLines, type NodeDirs } from "@quorate/queries";
 import { EXIT_CODES, type NodeId, UNGATED_PROCESS_NOTE, printable, QuorateError } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { type Bus, issuer, retryTransient } from "@quorate/runtime";
+import { adoptionSentences, type AdoptionStep } from "@quorate/core-vm";
 import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { confirm } from "../../prompt.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
 import { failedEntry, type LeftVm, summaryOf } from "./adopt-outcome.ts";
 import { notesText } from "./definition-notes.ts";
-import { planAdoption, POLL_MS, SETTLE_LIMIT_MS, type Step } from "./adopt-plan.ts";
+import { POLL_MS, SETTLE_LIMIT_MS, settledPlan } from "./adopt-facts.ts";
 import { nodeNamed, withVms } from "./vms.ts";
 import { moveVm } from "./move.ts";
 import { pendingText } from "./pending.ts";
@@ -43,20 +44,28 @@ export async function adoptVms(
   };
   return withVms(paths, async (bus, here) => {
     const nodeId = options.node === undefined ? here.nodeId : await nodeNamed(bus, here.nodeId, options.node);
-    const steps = await planAdoption(bus, nodeId, names);
+    const steps = await settledPlan(bus, nodeId, names);
     output.keep(steps.map(({ vm }) => vm));
     if (steps.length === 0) {
       const text = `There is no unmanaged VM on node ${nodeId}. To adopt another host's VMs, run this there.\n`;
       return { json: { node: nodeId, adopted: [], left: [] }, text };
     }
-    print(steps.map(lineOf).join(""));
+    print(steps.map((step) => `${adoptionSentences(step, nodeId).line}\n`).join(""));
     const left = steps.flatMap((step) => (step.kind === "stay" ? [skippedEntry(step)] : []));
     const open = steps.filter(({ kind }) => kind === "take" || kind === "move");
     const done = steps.flatMap(({ kind, vm }) => (kind === "done" ? vm : []));
     const unchanged = done.length === 0 ? {} : { unchanged: done };
     if (options.dryRun === true) {
       const planned = open.map((step) => ({ vm: step.vm, to: step.kind === "move" ? step.to : nodeId }));
-      return { json: { node: nodeId, planned, left, ...unchanged }, text: "Nothing was done (--dry-run).\n" };
+      const sentences = (isLeft: boolean) =>
+        steps.flatMap((step) =>
+          (step.kind === "stay") === isLeft ? adoptionSentences(step, nodeId).preview : [],
+        );
+      const preview = { effects: sentences(false), obstacles: sentences(true) };
+      return {
+        json: { node: nodeId, planned, left, ...unchanged, preview },
+        text: "Nothing was done (--dry-run).\n",
+      };
     }
     if (open.length > 0) await confirm(output, options, "", "Nothing was done.");
     const adopted: { vm: string; node: NodeId; tookMs: number }[] = [];
@@ -91,22 +100,15 @@ export async function adoptVms(
   });
 }
 
-function skippedEntry({ vm, why, hint, domain }: Step & { kind: "stay" }): LeftVm {
+function skippedEntry({ vm, why, hint, domain }: AdoptionStep & { kind: "stay" }): LeftVm {
   return { vm, why, hint, managed: domain === null };
-}
-
-function lineOf(step: Step): string {
-  if (step.kind === "move") return `${step.vm}: running; live-migrates to node ${step.to}\n`;
-  if (step.kind === "done") return `${step.vm}: is managed by Quorate already\n`;
-  if (step.kind === "take") return `${step.vm}: off; is taken over as it is\n`;
-  return `${step.vm}: is left alone: ${step.why}\n  what to do: ${step.hint}\n`;
 }
 
 /**
  * Defines the VM and returns the notes on its definition. Does nothing if an interrupted adoption has defined it
  * already.
  */
-async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind }: Step): Promise<string> {
+async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind }: AdoptionStep): Promise<string> {
   if (domain === null) return "";
   const isRunning = kind === "move";
   const wanted = isRunning ? null : ("stopped" as const);
@@ -122,7 +124,7 @@ async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind }: Step): P
 async function migrateAway(
   bus: Bus,
   nodeId: NodeId,
-  step: Step,
+  step: AdoptionStep,
   { paths, print }: { paths: NodeDirs; print: (text: string) => void },
 ): Promise<NodeId> {
   const { vm, domain } = step;

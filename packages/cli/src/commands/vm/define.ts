@@ -1,5 +1,5 @@
 import { nameOf } from "@quorate/host/identity";
-import type { NodeDirs } from "@quorate/queries";
+import { discoverDomains, type NodeDirs } from "@quorate/queries";
 import {
   type DefinitionChange,
   type Issuer,
@@ -9,6 +9,7 @@ import {
 } from "@quorate/contracts";
 import { coalesced } from "@quorate/contracts/jobs";
 import { type Bus, issuer, issuerForEach, repeatIfUnanswered, retryTransient } from "@quorate/runtime";
+import { definitionToManage } from "@quorate/core-vm";
 import { changesText, checkDefinitions } from "./definition-changes.ts";
 import {
   readDefinitionFile,
@@ -32,7 +33,7 @@ import { asFailure, failuresExit, failuresJson, failuresText, isNodeFailure } fr
 import { type DefinitionNotes, notesText } from "./definition-notes.ts";
 import { readStamp } from "./definition-stamp.ts";
 import { unmetNeeds } from "./unmet-needs.ts";
-import { DISCOVER_LIMIT_MS, nodeNamed, withVms } from "./vms.ts";
+import { nodeNamed, withVms } from "./vms.ts";
 import { nodeToAsk, pendingJson, pendingText } from "./pending.ts";
 import { watchReplacement } from "./replacement-warning.ts";
 
@@ -290,7 +291,9 @@ async function definitionOfDomain(
   name: string,
 ): Promise<{ xml: string; note?: string }> {
   try {
-    return { xml: await unmanagedDefinition(bus, node, name) };
+    const xml = definitionToManage((await discoverDomains(bus, node)).domains, node, name);
+    refuseTooLarge(`The definition of ${name}`, Buffer.byteLength(xml));
+    return { xml };
   } catch (error) {
     if (!(error instanceof QuorateError) || error.code === "DEFINITION_BROKEN") throw error;
     const { xml } = await bus
@@ -299,24 +302,4 @@ async function definitionOfDomain(
     const note = `  It was managed already, so libvirt's definition was not read. To change it, edit what this prints: quorate vm dumpxml ${quotedForShell(name)}\n`;
     return { xml, note };
   }
-}
-
-async function unmanagedDefinition(bus: Bus, node: NodeId, name: string): Promise<string> {
-  const { domains } = await bus.request("failover-actuator", "machine-discover", node, {}, DISCOVER_LIMIT_MS);
-  const domain = domains.find((each) => each.name === name);
-  if (domain?.hasSavedState === true)
-    throw new QuorateError(
-      "MACHINE_BUSY",
-      `${name} was not defined: ${domain.problem}`,
-      "Then repeat the command.",
-    );
-  if (domain !== undefined) {
-    refuseTooLarge(`The definition of ${name}`, Buffer.byteLength(domain.xml));
-    return domain.xml;
-  }
-  throw new QuorateError(
-    "MACHINE_UNKNOWN",
-    `The libvirt of node ${node} has no VM ${name} that Quorate does not manage yet.`,
-    "See: quorate vm discover, quorate vm list",
-  );
 }

@@ -1,10 +1,10 @@
 /** What `vm define` has changed, or would change with `--dry-run`. */
-import { type DefinitionChange, type DefinitionCopy, type NodeId, QuorateError } from "@quorate/contracts";
+import type { DefinitionChange, DefinitionCopy, NodeId } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import type { ShowProgress } from "../../progress-bar.ts";
 import { withDefinitionSource } from "./definition-file.ts";
-import { notesText } from "./definition-notes.ts";
+import { definitionNotes, notesText } from "./definition-notes.ts";
 import { COMMAND_LIMIT_MS, nodeToAsk } from "./pending.ts";
 import { unmetNeeds } from "./unmet-needs.ts";
 
@@ -41,6 +41,7 @@ export async function checkDefinitions(
     ...(via === node ? {} : { node }),
   };
   const machines = [];
+  const lines = [];
   for (const { name, xml, copy } of sources) {
     if (sources.length > 1) options.onProgress?.(machines.length, sources.length);
     const asked = bus.request(
@@ -59,26 +60,19 @@ export async function checkDefinitions(
       warnings = [],
       replaces,
       outdated,
-    } = await withDefinitionSource(name, asked).catch((error: unknown) => explainSilence(error, via));
+    } = await withDefinitionSource(name, asked);
     options.onName?.(vm);
     const lacking = await unmetNeeds(bus, via, xml);
     const notes = { obstacles, replicable, elsewhere, warnings, replaces, outdated, lacking };
-    machines.push({ vm, changed: changes.length > 0, changes, ...notes });
+    const changed = changes.length > 0;
+    const effect = `${vm} ${changed ? `would change: ${changesText(changes)}` : "would not change"}.`;
+    const preview = { effects: [effect], obstacles: definitionNotes({ vm, ...notes }) };
+    machines.push({ vm, changed, changes, ...notes, preview });
+    lines.push(`${effect}\n${notesText({ vm, ...notes })}`);
   }
-  const lines = machines.map((checked) => {
-    const outcome = checked.changed ? `would change: ${changesText(checked.changes)}` : "would not change";
-    return `${checked.vm} ${outcome}.\n${notesText(checked)}`;
-  });
   return {
     json:
       machines.length === 1 ? machines[0] : { changed: machines.some(({ changed }) => changed), machines },
     text: `${lines.join("")}Nothing was done (--dry-run).\n`,
   };
-}
-
-/** The bus does not tell a process that is down from one that does not know the request. */
-function explainSilence(error: unknown, node: NodeId): never {
-  if (!(error instanceof QuorateError) || error.code !== "BUS_UNREACHABLE") throw error;
-  const message = `Node ${node} does not answer, or its version of Quorate has no --dry-run. Nothing was changed.`;
-  throw new QuorateError(error.code, message, "See: quorate status -v", { cause: error });
 }

@@ -17,17 +17,23 @@ export interface DefinitionNotes {
   readonly lacking?: readonly UnmetRequirement[] | undefined;
 }
 
-/** Formats the notes as indented lines, to be printed below the VM's name. */
-export function notesText(notes: DefinitionNotes): string {
+export function definitionNotes(notes: DefinitionNotes): string[] {
   const { vm, obstacles, replicable, elsewhere = [], lacking = [], warnings = [], replaces = [] } = notes;
   return [
     ...(replaces.length === 0
       ? []
-      : [`  warning: this replaces the VM of that name, which had ${replaces.join(" and ")}\n`]),
-    ...obstacles.map((obstacle) => `  not relocatable by lease: ${obstacle}\n`),
-    ...replicateNotes({ vm, obstacles, replicable }).map((note) => `  ${note}\n`),
-    ...lacking.map((lack) => `  ${lackWithRemedy(lack)}\n`),
-    ...warnings.map((warning) => `  warning: ${warning}\n`),
-    ...elsewhere.map((note) => `  on another host: ${note}\n`),
-  ].join("");
+      : [`warning: this replaces the VM of that name, which had ${replaces.join(" and ")}`]),
+    ...obstacles.map((obstacle) => `not relocatable by lease: ${obstacle}`),
+    ...replicateNotes({ vm, obstacles, replicable }),
+    ...lacking.map(lackWithRemedy),
+    ...warnings.map((warning) => `warning: ${warning}`),
+    ...elsewhere.map((note) => `on another host: ${note}`),
+  ];
+}
+
+/** Formats the notes as indented lines, to be printed below the VM's name. */
+export function notesText(notes: DefinitionNotes): string {
+  return definitionNotes(notes)
+    .map((note) => `  ${note}\n`)
+    .join("");
 }

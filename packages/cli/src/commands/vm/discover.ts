@@ -1,13 +1,13 @@
-import { printable } from "@quorate/contracts";
-import type { NodeDirs } from "@quorate/queries";
+import { type DiscoveredDomain, printable } from "@quorate/contracts";
+import { discoverDomains, type NodeDirs } from "@quorate/queries";
 import { inspectThisHost } from "../../inspect-host.ts";
 import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { domainLines, domainTable } from "./domain-table.ts";
-import { type Domain, forecastOf, withForecasts } from "./failover-forecast.ts";
-import { DISCOVER_LIMIT_MS, nodeNamed, withVms } from "./vms.ts";
+import { forecastOf, withForecasts } from "./failover-forecast.ts";
+import { nodeNamed, withVms } from "./vms.ts";
 
-const withoutXml = ({ xml: _xml, ...domain }: Domain) => domain;
+const withoutXml = ({ xml: _xml, ...domain }: DiscoveredDomain) => domain;
 
 /** Lists the unmanaged libvirt domains of this node, or of the one named. */
 export async function discoverVms(
@@ -17,13 +17,7 @@ export async function discoverVms(
 ): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
     const node = wanted === undefined ? nodeId : await nodeNamed(bus, nodeId, wanted);
-    const { domains: found, clashes = [] } = await bus.request(
-      "failover-actuator",
-      "machine-discover",
-      node,
-      {},
-      DISCOVER_LIMIT_MS,
-    );
+    const { domains: found, clashes = [] } = await discoverDomains(bus, node);
     const domains = await withForecasts(bus, node, found);
     output.keep(domains.map(({ name }) => name));
     const json = {
@@ -39,7 +33,7 @@ export async function discoverVms(
 
 /** Lists this host's domains before it is a node. */
 export function discoverWithoutNode(): CommandResult {
-  const found = (inspectThisHost("discover") as { domains: Domain[] }).domains;
+  const found = (inspectThisHost("discover") as { domains: DiscoveredDomain[] }).domains;
   const domains = found.map((domain) => ({ ...domain, failover: forecastOf(domain, null, null) }));
   return { json: { domains: domains.map(withoutXml) }, text: printable(domainLines(domains)) };
 }

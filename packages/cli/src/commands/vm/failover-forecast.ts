@@ -1,12 +1,9 @@
 /** Whether an unmanaged VM could fail over once it is adopted. */
-import type { NodeId, OfferSummary } from "@quorate/contracts";
-import { lackText } from "@quorate/queries";
-import type { Answer, Bus } from "@quorate/runtime";
+import { type DiscoveredDomain, lackText, type NodeId, type OfferSummary } from "@quorate/contracts";
+import type { Bus } from "@quorate/runtime";
 import { z } from "zod";
 import { sendInWindow } from "./request-window.ts";
 import { offersFor } from "./unmet-needs.ts";
-
-export type Domain = Answer<"failover-actuator", "machine-discover">["domains"][number];
 
 export const ForecastSchema = z.object({
   verdict: z.enum(["yes", "no", "unknown"]),
@@ -16,11 +13,11 @@ export const ForecastSchema = z.object({
   hosts: z.array(z.int()),
 });
 export type Forecast = z.infer<typeof ForecastSchema>;
-export type ForecastDomain = Domain & { failover: Forecast };
+export type ForecastDomain = DiscoveredDomain & { failover: Forecast };
 
 /** `offers` is null if the other hosts were not asked. */
 export function forecastOf(
-  { problem, meaning, leaving }: Domain,
+  { problem, meaning, leaving }: DiscoveredDomain,
   own: NodeId | null,
   offers: OfferSummary | null,
 ): Forecast {
@@ -54,9 +51,9 @@ export function forecastOf(
 export async function withForecasts(
   bus: Bus,
   node: NodeId,
-  domains: readonly Domain[],
+  domains: readonly DiscoveredDomain[],
 ): Promise<ForecastDomain[]> {
-  const offers = new Map<Domain, OfferSummary | null>();
+  const offers = new Map<DiscoveredDomain, OfferSummary | null>();
   await sendInWindow(
     domains.filter(({ problem }) => problem === null),
     async (domain) => {

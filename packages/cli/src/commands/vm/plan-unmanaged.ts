@@ -2,6 +2,8 @@
 import { type NodeId, printable, type VmReport } from "@quorate/contracts";
 import { OPEN_POLICY, plan, type PlanPolicy, type PlanVm } from "@quorate/core-vm";
 import {
+  ASK_LIMIT_MS,
+  discoverDomains,
   downNode,
   fetchVmKnowledge,
   findNode,
@@ -13,7 +15,7 @@ import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { configurationInForce } from "../config/change.ts";
 import { type ForecastDomain, withForecasts } from "./failover-forecast.ts";
-import { DISCOVER_LIMIT_MS, withVms } from "./vms.ts";
+import { withVms } from "./vms.ts";
 
 export interface PlannedHost extends Pick<VmReport, "node" | "memoryMib" | "hostUseMib" | "vcpus"> {
   managed: readonly { vm: string; memoryMib: number; vcpus: number }[];
@@ -30,7 +32,7 @@ export async function planUnmanaged(
     const named = conditions.map((text) => findNode(config, downNode(text)).id);
     const { own, master } = await fetchVmKnowledge(bus, nodeId);
     const { reports, offers } = master ?? own;
-    const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, DISCOVER_LIMIT_MS);
+    const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
     const present = reports.filter(
       ({ node, memoryMib }) => memoryMib > 0 && quorum.view.members.some((member) => member.node === node),
     );
@@ -38,13 +40,7 @@ export async function planUnmanaged(
       present
         .toSorted((left, right) => left.node - right.node)
         .map(async (report): Promise<PlannedHost> => {
-          const { domains } = await bus.request(
-            "failover-actuator",
-            "machine-discover",
-            report.node,
-            {},
-            DISCOVER_LIMIT_MS,
-          );
+          const { domains } = await discoverDomains(bus, report.node);
           const unmanaged = await withForecasts(
             bus,
             report.node,

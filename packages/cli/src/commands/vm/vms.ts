@@ -45,9 +45,6 @@ import type { CommandResult } from "../../output.ts";
 import { configurationInForce, withBus } from "../config/change.ts";
 import { groupRows, ruleRows } from "../rules/rule-rows.ts";
 
-/** This allows for reading every definition from libvirt. */
-export const DISCOVER_LIMIT_MS = 15_000;
-
 /** Like `withBus`, for requests that the failover-actuator answers only while VM management is on. */
 export async function withVms<Result>(
   paths: NodeDirs,

@@ -11,7 +11,12 @@ import {
   VmMoveSchema,
   VmRecordSchema,
 } from "../../vm/record.ts";
-import { PlanSentencesSchema, PolicyChangeSchema, VmCommandSchema } from "../../vm/command.ts";
+import {
+  PlanSentencesSchema,
+  PolicyChangeSchema,
+  ReleasedVmSchema,
+  VmCommandSchema,
+} from "../../vm/command.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
 import { MigrationBandwidthSchema } from "../../vm/migration.ts";
 import { MovePurposeSchema } from "../../vm/balancing.ts";
@@ -46,6 +51,8 @@ export const VM_COMMANDS = {
       /** For a restart, the placement of the instance that ends. */
       restarted: PlacementNameSchema.optional(),
       policy: PolicyChangeSchema.optional(),
+      /** For a release. `found` is missing if it is undone. */
+      released: z.object({ isChanged: z.boolean(), found: ReleasedVmSchema.optional() }).optional(),
     }),
   })),
   /** Makes a VM managed on this node, or changes its definition. */
@@ -157,13 +164,7 @@ export const VM_COMMANDS = {
       action: z.enum(["check", "release", "undo"]),
       by: OptionalIssuerSchema,
     }),
-    answer: answer({
-      isRunning: z.boolean(),
-      /** What the VM still needs of Quorate. */
-      dependsOn: z.array(z.enum(["drbd", "nfs-client", "reservation", "storage-gate"])),
-      /** The paths of the logical volumes that Quorate has activated for it. */
-      volumes: z.array(z.string()),
-    }),
+    answer: answer(ReleasedVmSchema.shape),
   })),
   /** Lets VMs that run on this node continue without a lease, or makes them require one again. */
   "machine-protection": verb(() => ({

@@ -17,6 +17,7 @@ import { FencingNoteSchema } from "../../vm/portals.ts";
 import { ReplicatedVmSchema } from "../../vm/replication.ts";
 import { VmRulesSchema } from "../../vm/rules.ts";
 import { StorageCatalogSchema, StorageProbesSchema } from "../../vm/storages.ts";
+import { DiscoveredDomainSchema } from "../../vm/discovered-domain.ts";
 import { answer, verb } from "./verb.ts";
 
 /** What a VM would lose if another host started it, such as a CD or a USB device. Only affected VMs are listed. */
@@ -157,36 +158,7 @@ export const VM_QUERIES = {
   "machine-discover": verb(() => ({
     request: z.object({}),
     answer: answer({
-      domains: z.array(
-        z.object({
-          name: z.string(),
-          state: z.string(),
-          autostart: z.boolean(),
-          /** libvirt has saved its memory, and `problem` says what to do about that. */
-          hasSavedState: z.boolean().optional(),
-          /** False for a transient domain, which libvirt forgets when it ends. */
-          persistent: z.boolean(),
-          /** The parsed definition. It is null if the XML cannot be parsed, and `problem` then explains why. */
-          meaning: z
-            .object({
-              memoryMib: z.int(),
-              vcpus: z.int(),
-              disks: z.array(z.object({ target: z.string(), kind: z.string(), source: z.string() })),
-              obstacles: z.array(z.string()),
-            })
-            .nullable(),
-          problem: z.string().nullable(),
-          xml: z.string(),
-          /** For a running domain, what a live migration from this host requires. */
-          leaving: z
-            .object({
-              obstacles: z.array(z.object({ why: z.string(), hint: z.string() })),
-              sameProcessor: z.boolean(),
-              storages: z.array(z.string()),
-            })
-            .optional(),
-        }),
-      ),
+      domains: z.array(DiscoveredDomainSchema),
       processor: z.string().optional(),
       /** What the host lacks because other domains have a managed VM's name or UUID. */
       clashes: z.array(z.object({ what: z.string(), remedy: z.string() })).optional(),

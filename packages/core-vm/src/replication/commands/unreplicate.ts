@@ -1,5 +1,12 @@
 /** The decisions of `vm unreplicate`. A refusal is thrown as QuorateError. */
-import { type DiskCopy, QuorateError, quotedForShell, type Replication, type VmId } from "@quorate/contracts";
+import {
+  type DiskCopy,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+  type Replication,
+  type VmId,
+} from "@quorate/contracts";
 import { copyOn, withEnd, withReplacementOrder } from "../records.ts";
 import { type HostReports, reportOfCopy } from "../reported-copies.ts";
 import { type CommandSubject, seeVm } from "./subject.ts";
@@ -46,4 +53,20 @@ export function withPlainDisks(record: Replication, kept: DiskCopy, vm: VmId): R
       `Repeat the command, or keep the VM replicated: quorate vm replicate ${quotedForShell(vm)}`,
     );
   return withEnd({ ...record, copies: record.copies.filter(({ id }) => id === kept.id) });
+}
+
+interface Ending {
+  readonly node: NodeId;
+  readonly paths: readonly string[];
+  readonly dropped: (Omit<Ending, "dropped"> & { readonly isDeleted: boolean }) | null;
+}
+
+/** Says what becomes of each copy. */
+export function copyLines({ node, paths, dropped }: Ending): string[] {
+  const fate =
+    dropped?.isDeleted === true ? "will be DELETED" : "is left there, and no longer kept up to date";
+  return [
+    `  Its disks will be on node ${node} only: ${paths.join(", ")}`,
+    ...(dropped === null ? [] : [`  The copy on node ${dropped.node} ${fate}: ${dropped.paths.join(", ")}`]),
+  ];
 }

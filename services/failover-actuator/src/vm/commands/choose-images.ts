@@ -1,34 +1,17 @@
 /** `quorate vm start --image`: ends a VM's wait for the choice between two images of a disk (ADR 109). */
-import {
-  type DiskDoubt,
-  type Issuer,
-  QuorateError,
-  quotedForShell,
-  switchedBy,
-  type VmId,
-} from "@quorate/contracts";
-import { afterCommand, type StoredRecord, unknownVm, isShuttingDown } from "@quorate/core-vm";
+import type { DiskDoubt, Issuer, VmId } from "@quorate/contracts";
+import { entryWith, planImageChoice, type StoredRecord } from "@quorate/core-vm";
 import { completeDefinition } from "@quorate/host";
 import { withOtherImages } from "@quorate/host/resources";
-import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { type Definitions, type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
-import {
-  type BasisDeps,
-  basisOf,
-  type CommitDeps,
-  recordCommand,
-  type ReplicaDeps,
-  replicaIfNeeded,
-} from "./record-command.ts";
+import { type PlanDeps, prepareView } from "./commit-plan.ts";
+import { recordCommand } from "./record-command.ts";
 
-type ChoiceDeps = BasisDeps &
-  ReplicaDeps &
-  CommitDeps & {
-    readonly records: Pick<ClusterRecords, "prepare">;
-    readonly definitions: Pick<Definitions, "get" | "add" | "withConfig">;
-    readonly storage: Pick<VmStorage, "recognise">;
-  };
+type ChoiceDeps = PlanDeps & {
+  readonly definitions: Pick<Definitions, "get" | "add" | "withConfig">;
+  readonly storage: Pick<VmStorage, "recognise">;
+};
 
 interface Choice {
   readonly vm: VmId;
@@ -38,19 +21,13 @@ interface Choice {
 
 /** Throws QuorateError. */
 export async function chooseImages(deps: ChoiceDeps, { vm, images, by }: Choice) {
-  await deps.records.prepare();
-  const replica = await replicaIfNeeded(deps);
+  const viewNow = await prepareView(deps);
   await recordCommand(deps, "definition", async () => {
-    const { stored, desired: before, current } = basisOf(deps, vm, replica);
-    if (current === undefined || current.record.wanted === "undefined") throw unknownVm(vm);
-    const switched = switchedBy(current.record, images);
-    if (isShuttingDown(deps.vmLoop.cluster, current)) {
-      const message = `${vm} is still on node ${current.node}, which follows its disks. Nothing was changed.`;
-      throw new QuorateError("MACHINE_BUSY", message, `See: quorate vm show ${quotedForShell(vm)}`);
-    }
+    const view = viewNow();
+    const { current, switched } = planImageChoice(view, vm, images);
     const known = await definitionWith(deps, current, switched);
     const settings = { ...settingsOfDefinition(known), diskDoubts: undefined, chosenImages: images };
-    return [{ desired: afterCommand(stored, before, { by: by ?? null, settings }), xml: known.xml }];
+    return [{ desired: entryWith(view, vm, settings, by ?? null), xml: known.xml }];
   });
   return {};
 }

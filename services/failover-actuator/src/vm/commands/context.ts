@@ -1,4 +1,11 @@
-import type { Issuer, PlacementName, PlanSentences, PolicyChange, VmId } from "@quorate/contracts";
+import type {
+  Issuer,
+  PlacementName,
+  PlanSentences,
+  PolicyChange,
+  ReleasedVm,
+  VmId,
+} from "@quorate/contracts";
 import type { ClusterStatus } from "@quorate/core-vm";
 import type { Bus } from "@quorate/runtime";
 import type { RecordedVm } from "./commit-plan.ts";
@@ -20,6 +27,7 @@ export interface CommandAnswer extends PlanSentences {
   updated: ("groups" | "rules")[];
   restarted?: PlacementName;
   policy?: PolicyChange;
+  released?: { isChanged: boolean; found?: ReleasedVm };
 }
 
 export function answerOf({ effects, obstacles, outcome, notes }: PlanSentences): CommandAnswer {

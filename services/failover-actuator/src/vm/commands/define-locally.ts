@@ -1,12 +1,18 @@
 /** Writes the definition of a running VM that is adopted to this host's own records, before a quorum stores it. */
 import { QuorateError, type VmRecord } from "@quorate/contracts";
-import { domainStateOf, failoverAfterDefinition, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
+import {
+  domainStateOf,
+  failoverAfterDefinition,
+  type StoredRecord,
+  unmanagedError,
+  type VmsLoop,
+} from "@quorate/core-vm";
 import { hotpluggedDevices, type Hypervisor } from "@quorate/host";
 import type { FirmwareSync, Undo } from "../firmware/firmware-sync.ts";
 import { type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
 import { type NameDeps, refuseClash, refuseLateName } from "./clashes.ts";
 import type { DefinitionCommand } from "./cluster-define.ts";
-import { type HostDeps, refuseAnotherUser, restoringAutostart, unmanagedError } from "./define-on-host.ts";
+import { type HostDeps, refuseAnotherUser, restoringAutostart } from "./define-on-host.ts";
 import type { OtherVmsDeps } from "./other-vms.ts";
 
 export type LocalDeps = NameDeps &
@@ -29,13 +35,7 @@ interface LocalContext {
  */
 export async function defineLocally(
   deps: LocalDeps,
-  {
-    prio,
-    wanted,
-    running: isRunning,
-    anywhere,
-    by,
-  }: DefinitionCommand & { readonly running?: boolean | undefined },
+  { prio, wanted, anywhere, by }: DefinitionCommand,
   { digest, xml, parsed }: KnownDefinition,
   { autostarting, replica, undo }: LocalContext,
 ): Promise<boolean> {
@@ -46,7 +46,7 @@ export async function defineLocally(
   // A forgotten VM that is defined again counts as new.
   const known = record?.wanted === "undefined" ? null : record;
   if (known !== null && state !== null) await refuseAnotherUser(deps, known, uuid);
-  const isAdopted = isRunning === true && record === null && after === null && state === "running";
+  const isAdopted = record === null && after === null && state === "running";
   if (known === null && state !== null && !isAdopted)
     throw unmanagedError(vm, record === null && after === null);
   deps.ruleset.check(vm, parsed);

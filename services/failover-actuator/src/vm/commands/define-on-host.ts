@@ -7,7 +7,7 @@ import {
   runningDefinition,
   type VmRecord,
 } from "@quorate/contracts";
-import { domainStateOf, type VmsLoop } from "@quorate/core-vm";
+import { domainStateOf, unmanagedError, type VmsLoop } from "@quorate/core-vm";
 import type { Hypervisor, VmDefinition } from "@quorate/host";
 import type { GateRuleset } from "../gates/ruleset.ts";
 import type { Definitions } from "../inventory/definitions.ts";
@@ -57,17 +57,6 @@ export async function restoringAutostart<Result>(
         );
     throw error;
   }
-}
-
-export function unmanagedError(vm: string, canBeAdopted: boolean): QuorateError {
-  const name = quotedForShell(vm);
-  return new QuorateError(
-    "MACHINE_BUSY",
-    `${vm} runs here, but was not started by Quorate, which therefore cannot cut it off.`,
-    canBeAdopted
-      ? `To manage it without a restart: quorate vm adopt ${name}. Or shut it down (virsh shutdown ${name}) and define it again; then it is started.`
-      : `Shut it down (virsh shutdown ${name}) and define it again; then it is started.`,
-  );
 }
 
 /**

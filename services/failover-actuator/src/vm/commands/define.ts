@@ -143,6 +143,7 @@ export class Definer {
       const changes = await changesOf(deps, request, known, prefetched);
       const doubts = await askLibvirt(deps, request, known, changes);
       if (changes.length > 0) {
+        await refusePacemakerVm(deps, known.parsed.name);
         await decideDefinition(deps, request, known, await readOtherVms(deps, prefetched.replica));
         await refuseForInstance(deps, known.parsed, knownRecord(deps, known.parsed.name));
       }

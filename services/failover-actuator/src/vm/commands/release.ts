@@ -1,177 +1,91 @@
-/** Handles `vm release` on the VM's host (ADR 81). */
-import {
-  type Issuer,
-  QuorateError,
-  quotedForShell,
-  refuseInDoubt,
-  runningDefinition,
-  type VmRecord,
-} from "@quorate/contracts";
-import {
-  afterCommand,
-  dependenciesAfterRelease,
-  type Inventory,
-  matchDomains,
-  processToHandBack,
-  refuseToHandBack,
-  undoneRelease,
-  unsettledVm,
-  type VmsLoop,
-  vmsRelyingOnWatchdog,
-  unknownVm,
-} from "@quorate/core-vm";
-import type { Hypervisor, VmDefinition } from "@quorate/host";
-import { type DiskPresence, hasSavedState, plainDefinition, processStampOf } from "@quorate/host/resources";
-import type { FirmwareSync } from "../firmware/firmware-sync.ts";
-import type { ClusterRecords } from "../inventory/cluster-records.ts";
-import type { Definitions } from "../inventory/definitions.ts";
-import { missingText } from "../inventory/desired-state-reconciler.ts";
-import type { Domains } from "../domains/domains.ts";
-import type { ReleasedVms } from "../libvirt-tools/released-vms.ts";
-import type { ToolStarts } from "../libvirt-tools/tool-starts.ts";
-import { unreplicate, type UnreplicateDeps } from "../replication/unreplicate.ts";
-import { filesOfOthers } from "../storage/others-files.ts";
-import { refuseUnsupportedHosts } from "../upgrade/unsupported-hosts.ts";
-import { basisOf, confirmation, recordCommand } from "./record-command.ts";
+/** Carries out `vm release` and its `--undo` for one VM. Repeating either completes one that has failed halfway. */
+import { isOutcomeUnknown, QuorateError, REPLICATION_LIMIT_MS, type VmCommandOf } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
+import { copyLines, planRelease, type ReleasePlan, releaseSentences, undoSentences } from "@quorate/core-vm";
+import { fetchVmKnowledge, linesOf, releasedOf } from "@quorate/queries";
+import { awayHosts } from "./away-hosts.ts";
+import { answerOf, type CommandAnswer, type CommandContext } from "./context.ts";
+import { protect } from "./protect.ts";
 
-type Deps = UnreplicateDeps & {
-  readonly vmLoop: Pick<VmsLoop, "host" | "cluster">;
-  readonly records: Pick<ClusterRecords, "hasDefinition" | "definition">;
-  readonly definitions: Pick<Definitions, "text" | "peek">;
-  readonly inventory: Pick<Inventory, "all">;
-  readonly presence: Pick<DiskPresence, "doubtsBeforeStart">;
-  readonly hypervisor: Pick<Hypervisor, "domains">;
-  readonly firmware: Pick<FirmwareSync, "install">;
-  readonly domains: Pick<Domains, "requireCurrent" | "prepareRelease" | "requirePlain">;
-  readonly released: Pick<ReleasedVms, "hasEnded">;
-  readonly toolStarts: Pick<ToolStarts, "review">;
-};
+const SERVICE = "failover-actuator";
+const MASTER_WAIT = { everyMs: 100, limitMs: 5000 };
 
-interface ReleaseCommand {
-  readonly vm: string;
-  readonly action: "check" | "release" | "undo";
-  readonly by?: Issuer | undefined;
-}
-
-/** Repeating a release completes one that was interrupted. Throws QuorateError. */
-export async function answerRelease(deps: Deps, command: ReleaseCommand) {
-  const { vm, action } = command;
-  await deps.records.prepare();
-  const record = ownRecord(deps, vm);
-  const { parsed } = await deps.definitions.get(runningDefinition(record), deps.otherNodes());
-  const isRunning = record.released === null;
-  const answer = { isRunning, ...dependenciesAfterRelease(parsed.disks, isRunning) };
-  if (action === "undo") await undo(deps, command);
-  else if (record.handedBack === undefined) await refuseToRelease(deps, record, parsed);
-  if (action !== "release") return answer;
-  if (record.handedBack === undefined) await release(deps, command, parsed);
-  deps.toolStarts.review();
-  await complete(deps, parsed);
-  return answer;
-}
-
-function ownRecord(deps: Deps, vm: string): VmRecord {
-  const { node, record } = basisOf(deps, vm, []).current ?? {};
-  if (record === undefined || (record.wanted === "undefined" && record.handedBack === undefined))
-    throw unknownVm(vm);
-  if (node !== deps.vmLoop.host.config.node) throw unsettledVm(vm);
-  return record;
-}
-
-async function refuseToRelease(deps: Deps, record: VmRecord, parsed: VmDefinition): Promise<void> {
-  refuseUnsupportedHosts(deps.vmLoop.cluster);
-  // libvirt goes on with the block job of a VM that runs.
-  if (record.released !== null) refuseInDoubt(await examined(deps, record));
-  const peers = { nodes: deps.otherNodes(), reports: deps.vmLoop.cluster.reports };
-  refuseToHandBack(record, {
-    uuid: parsed.uuid,
-    peers,
-    hasSavedState: await hasSavedState(record.vm),
-    watchdogVms: vmsRelyingOnWatchdog(deps.vmLoop.host),
-  });
-  const [clash] = matchDomains(await deps.hypervisor.domains(), [parsed]).refusals;
-  if (clash !== undefined)
-    throw new QuorateError("MACHINE_EXISTS", `Its host lacks ${clash.what}.`, clash.remedy);
-  await deps.domains.requireCurrent(parsed.uuid);
-}
-
-/** libvirt would not look for newer images. A stopped VM has no NFS client, so this looks through the host's mount. */
-async function examined(deps: Deps, record: VmRecord): Promise<VmRecord> {
-  const { definitions, inventory, presence } = deps;
-  const { vm, definition, mayBeStale, diskDoubts } = record;
-  if (mayBeStale !== true || diskDoubts !== undefined) return record;
-  const { xml } = await definitions.get(definition, deps.otherNodes());
-  const textOf = async (digest: string) =>
-    definitions.peek(digest)?.xml ?? (await deps.records.definition(digest));
-  const others = () => filesOfOthers(vm, inventory.all(), textOf);
-  const disks = await presence.doubtsBeforeStart(record, xml, plainDefinition(xml), others);
-  // `vm start --image` accepts only the doubts that a start has stored, so the remedy is a start.
-  return disks.length === 0 ? record : { ...record, diskDoubts: { definition, disks: [] } };
-}
-
-async function release(deps: Deps, command: ReleaseCommand, { uuid }: VmDefinition): Promise<void> {
-  const { vm, by } = command;
-  const decide = async (record: VmRecord) =>
-    ({ wanted: "undefined", handedBack: { process: await processToRelease(deps, record) } }) as const;
-  // What can be refused comes before the end of the replication, which cannot be undone.
-  const record = ownRecord(deps, vm);
-  if ((await processToRelease(deps, record)) === null) {
-    // The VM may never have run on this host.
-    const { xml } = await deps.definitions.get(record.definition, deps.otherNodes());
-    await deps.firmware.install(xml, record.placement);
+export async function release(
+  context: CommandContext,
+  command: VmCommandOf<"release">,
+): Promise<CommandAnswer> {
+  const { bus, isDryRun } = context;
+  const known = await fetchVmKnowledge(bus, bus.nodeId, { vms: [command.vm] });
+  const listed = linesOf(known);
+  const released = releasedOf(known.master ?? known.own);
+  const plan = planRelease({ listed, released, away: await awayHosts(bus) }, command);
+  const { vm, node, isManaged, changesProtection } = plan;
+  const machines = [{ vm, node, isDone: true }];
+  if (command.undo) {
+    if (!isDryRun) await undo(context, plan);
+    return { ...answerOf(undoSentences(plan)), machines, released: { isChanged: changesProtection } };
   }
-  await deps.domains.prepareRelease({ vm, uuid });
-  const { isRepeated } = await unreplicate(deps, { vm, isDryRun: false, by });
-  await commit(deps, command, decide).catch((error: unknown) => {
-    if (isRepeated || !(error instanceof QuorateError)) throw error;
-    throw unfinished(vm, `${vm} is no longer replicated, but may not be released (${error.code}).`);
-  });
+  if (isDryRun && !isManaged) return answerOf({ effects: [], obstacles: [], outcome: [], notes: [] });
+  const found = await (isDryRun ? askHost(context, plan, "check") : handBack(context, plan));
+  const isReplicated = listed.some((line) => line.vm === vm && line.replication !== undefined);
+  const copies =
+    isDryRun && isReplicated
+      ? copyLines(
+          await bus.request(
+            SERVICE,
+            "machine-unreplicate",
+            bus.nodeId,
+            { vm, isDryRun },
+            REPLICATION_LIMIT_MS,
+          ),
+        )
+      : [];
+  return {
+    ...answerOf(releaseSentences(plan, found, copies)),
+    machines,
+    released: { isChanged: isManaged, found },
+  };
 }
 
-/** Returns null for a stopped VM. */
-async function processToRelease({ vmLoop }: Deps, record: VmRecord): Promise<string | null> {
-  return processToHandBack(record, await processStampOf(record.vm), vmLoop.host.vms[record.vm]);
-}
-
-async function complete(deps: Deps, { name: vm, uuid }: VmDefinition): Promise<void> {
+async function handBack(context: CommandContext, plan: ReleasePlan) {
+  if (!plan.changesProtection) return await askHost(context, plan, "release");
+  await setProtection(context, plan, false);
   try {
-    await deps.domains.requirePlain(uuid);
+    return await askHost(context, plan, "release");
   } catch (error) {
-    if (!(error instanceof QuorateError)) throw error;
-    throw unfinished(
-      vm,
-      `${vm} is released, but its host has not finished. ${error.message} ${error.hint}`.trim(),
-    );
+    // The operator needs the reason for the refusal, and `quorate status` shows a VM that stays unprotected.
+    if (!isOutcomeUnknown(error))
+      await setProtection(context, plan, true).catch((failure: unknown) => {
+        if (!(failure instanceof QuorateError)) throw failure;
+      });
+    throw error;
   }
 }
 
-/** Any other code would tell the command that nothing has changed. */
-function unfinished(vm: string, message: string): QuorateError {
-  return new QuorateError(
-    "REQUEST_TIMEOUT",
-    message,
-    `Repeat the command: quorate vm release ${quotedForShell(vm)}`,
-  );
+async function undo(context: CommandContext, plan: ReleasePlan): Promise<void> {
+  const { bus } = context;
+  if (!plan.isManaged) await askHost(context, plan, "undo");
+  // The master may learn of the change a moment after the VM's host.
+  const isListed = async () =>
+    linesOf(await fetchVmKnowledge(bus, bus.nodeId, { vms: [plan.vm] })).some(({ vm }) => vm === plan.vm);
+  await poll(isListed, MASTER_WAIT);
+  if (plan.changesProtection) await setProtection(context, plan, true);
 }
 
-function undo(deps: Deps, command: ReleaseCommand): Promise<void> {
-  return commit(deps, command, async (record) =>
-    undoneRelease(record, await deps.released.hasEnded(record.vm)),
-  );
+function setProtection(context: CommandContext, { vm }: ReleasePlan, isWanted: boolean) {
+  return protect(context, { kind: "protect", names: [vm], isWanted });
 }
 
-async function commit(
-  deps: Deps,
-  { vm, by }: ReleaseCommand,
-  decide: (record: VmRecord) => Promise<Pick<VmRecord, "wanted" | "handedBack">>,
-): Promise<void> {
-  const [entry] = await recordCommand(deps, "command", async () => {
-    const { stored, desired: before } = basisOf(deps, vm, []);
-    const desired = afterCommand(stored, before, {
-      by: by ?? null,
-      settings: await decide(ownRecord(deps, vm)),
-    });
-    return [{ desired, xml: (await missingText(deps, desired)) ?? null }] as const;
-  });
-  await confirmation(deps, entry);
+function askHost(
+  { bus, by }: CommandContext,
+  { vm, node }: ReleasePlan,
+  action: "check" | "release" | "undo",
+) {
+  return bus.request(
+    SERVICE,
+    "machine-release",
+    node,
+    { vm, action, by: by ?? undefined },
+    REPLICATION_LIMIT_MS,
+  );
 }

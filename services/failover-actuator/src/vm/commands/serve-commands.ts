@@ -9,6 +9,8 @@ import { type CommandAnswer, type CommandContext } from "./context.ts";
 import { forget } from "./forget.ts";
 import { acceptMove, move, type MoveDeps } from "./move.ts";
 import { setPolicy } from "./policy.ts";
+import { protect } from "./protect.ts";
+import { release } from "./release.ts";
 import { rename, type RenameDeps } from "./rename.ts";
 import { restart, type RestartDeps, restartInstance } from "./restart.ts";
 import { start, type StartDeps, stop } from "./start-stop.ts";
@@ -29,6 +31,10 @@ export function serveCommands(bus: Bus, deps: Deps): BusSubscription[] {
         return restart(deps, context, command);
       case "forget":
         return forget(deps, context, command);
+      case "protect":
+        return protect(context, command);
+      case "release":
+        return release(context, command);
       case "rename":
         return rename(deps, context, command);
       case "policy":

@@ -9,8 +9,8 @@ import { exportVm } from "../commands/export.ts";
 import { changeHold, holdLauncher } from "../commands/hold.ts";
 import { planFor, planForDrain, planForNetwork } from "../commands/plan-failures.ts";
 import { answerPlanMoves } from "../commands/plan-moves.ts";
-import { protect } from "../commands/protect.ts";
-import { answerRelease } from "../commands/release.ts";
+import { acceptProtection } from "../commands/protect.ts";
+import { answerRelease } from "../commands/hand-back.ts";
 import { serveCommands } from "../commands/serve-commands.ts";
 import { serveFirmware } from "../firmware/commands.ts";
 import { serveOffers } from "../offers/serve-offers.ts";
@@ -61,7 +61,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     bus.serve(service, "machine-hold", (request) => changeHold(components, request)),
     bus.serve(service, "machine-hold-launcher", ({ vm, id }) => holdLauncher(components, vm, id)),
     bus.serve(service, "machine-release", (request) => answerRelease(components, request)),
-    bus.serve(service, "machine-protection", (request) => protect(components, request)),
+    bus.serve(service, "machine-protection", (request) => acceptProtection(components, request)),
     bus.serve(service, "machine-export", ({ vm, withFirmware }) => exportVm(components, vm, withFirmware)),
     bus.serve(service, "machine-cancel-move", (request) => cancelMigration(components, request)),
     bus.serve(service, "machine-definition", async ({ digest }) => {

@@ -3,11 +3,11 @@ import { ASK_LIMIT_MS } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 
 /** Returns the hosts that are not members, or null without a master. Only the master lists them, so it is asked. */
-export async function awayHosts(bus: Bus, nodeId: NodeId): Promise<NodeId[] | null> {
+export async function awayHosts(bus: Bus): Promise<NodeId[] | null> {
   const quorumOn = async (node: NodeId) =>
     (await bus.request("quorum-evaluator", "status", node, {}, ASK_LIMIT_MS)).quorum;
-  const own = await quorumOn(nodeId);
+  const own = await quorumOn(bus.nodeId);
   if (own.leader === null) return null;
-  const { fences } = own.leader === nodeId ? own : await quorumOn(own.leader);
+  const { fences } = own.leader === bus.nodeId ? own : await quorumOn(own.leader);
   return fences.map(({ node }) => node).filter((node) => node !== own.witness);
 }

@@ -1,0 +1,93 @@
+/** Gathers what the plan of `vm adopt` is made from. It changes nothing. */
+import { type NodeId, QuorateError, type UnmetRequirement } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
+import { type AdoptionFacts, type AdoptionStep, planAdoption } from "@quorate/core-vm";
+import {
+  ASK_LIMIT_MS,
+  discoverDomains,
+  fetchVmKnowledge,
+  linesOf,
+  parseConfiguration,
+  unlessVmsOff,
+} from "@quorate/queries";
+import { type Bus, RECONNECTING, retryTransient } from "@quorate/runtime";
+import { asFailure } from "./outcomes.ts";
+import { unmetNeeds } from "./unmet-needs.ts";
+
+export const POLL_MS = 250;
+/** The master learns of a new VM and confirms its placement within a token or two. */
+export const SETTLE_LIMIT_MS = 20_000;
+
+/**
+ * Just after VM management was enabled or a master was elected, the hosts become ready one by one. This waits for them,
+ * and then plans from the beginning, because a host that did not answer before may be a target now.
+ */
+export async function settledPlan(
+  bus: Bus,
+  nodeId: NodeId,
+  names: readonly string[],
+): Promise<AdoptionStep[]> {
+  const attempt = () => unlessVmsOff(bus, bus.nodeId, () => planNow(bus, nodeId, names));
+  const plan = () => retryTransient(attempt, RECONNECTING);
+  const first = await plan();
+  if (isSettled(first)) return first;
+  await poll(async () => isSettled(await plan()), { everyMs: POLL_MS, limitMs: SETTLE_LIMIT_MS });
+  return plan();
+}
+
+function isSettled(steps: readonly AdoptionStep[]): boolean {
+  return !steps.some((step) => step.kind === "stay" && step.awaitsReports === true);
+}
+
+async function planNow(bus: Bus, nodeId: NodeId, names: readonly string[]): Promise<AdoptionStep[]> {
+  const facts = await gather(bus, nodeId, names);
+  const { leader } = (await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS)).quorum;
+  const planning = planAdoption({ ...facts, master: leader }, names);
+  let next = planning.next();
+  while (next.done !== true) {
+    const { master, arrival } = next.value;
+    next = planning.next(
+      await bus.request("failover-actuator", "machine-plan-arrival", master, arrival, ASK_LIMIT_MS),
+    );
+  }
+  return next.value;
+}
+
+async function gather(
+  bus: Bus,
+  nodeId: NodeId,
+  names: readonly string[],
+): Promise<Omit<AdoptionFacts, "master">> {
+  const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
+  const nodes = parseConfiguration(text, "running.conf").config.nodes.map(({ id }) => id);
+  const answers = await Promise.all(
+    nodes.map(async (node) => ({ node, found: await discoverDomains(bus, node).catch(asFailure) })),
+  );
+  // Another host that does not answer is just not used as a target. This host's own answer is required.
+  const here = answers.find(({ node }) => node === nodeId)?.found ?? { domains: [], processor: undefined };
+  if (here instanceof QuorateError) throw here;
+  const known = await fetchVmKnowledge(bus, nodeId);
+  const { own, master } = known;
+  const hostOf = (node: NodeId, { domains, processor: name = "" }: typeof here) => ({
+    node,
+    domains,
+    processor: own.reports.find((report) => report.node === node)?.processor ?? { name },
+  });
+  const lacks = new Map<string, UnmetRequirement[]>();
+  for (const { name, xml, leaving } of here.domains)
+    if (leaving !== undefined && (names.length === 0 || names.includes(name)))
+      lacks.set(name, await unmetNeeds(bus, nodeId, xml));
+  return {
+    source: {
+      ...hostOf(nodeId, here),
+      records: own.report?.records ?? [],
+      hostCpuVms: own.report?.hostCpuVms,
+    },
+    targets: answers.flatMap(({ node, found }) =>
+      node === nodeId || found instanceof QuorateError ? [] : hostOf(node, found),
+    ),
+    managed: linesOf(known).map(({ vm }) => vm),
+    records: (master ?? own).reports.flatMap(({ records }) => records),
+    lacks,
+  };
+}

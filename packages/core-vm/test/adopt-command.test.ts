@@ -1,0 +1,144 @@
+import { type DiscoveredDomain, UNGATED_PROCESS_NOTE } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
+import { describe, expect, it } from "vitest";
+import { type AdoptionFacts, type AdoptionHost, planAdoption } from "../src/commands/adopt.ts";
+import { definitionToManage, unmanagedError } from "../src/commands/unmanaged-domain.ts";
+import type { Arrival, PlanArrival } from "../src/planner/plan-arrival.ts";
+import { record } from "./support/master-bench.ts";
+
+const LEAVING = { obstacles: [], sameProcessor: false, storages: [] };
+const HALF_ADOPTED = record({ started: { definition: "d", gated: false, given: [UNGATED_PROCESS_NOTE] } });
+
+function domain(name: string, change: Partial<DiscoveredDomain> = {}): DiscoveredDomain {
+  const meaning = { memoryMib: 512, vcpus: 2, disks: [], obstacles: [] };
+  const flags = { autostart: false, persistent: true };
+  return {
+    name,
+    state: "running",
+    meaning,
+    problem: null,
+    xml: `<${name}/>`,
+    leaving: LEAVING,
+    ...flags,
+    ...change,
+  };
+}
+
+function host(node: number, domains: DiscoveredDomain[] = [], processor = "EPYC"): AdoptionHost {
+  return { node, domains, processor: { name: processor } };
+}
+
+/** Unless `answer` says otherwise, the master chooses the host with the least memory in use. */
+function plan(
+  domains: DiscoveredDomain[],
+  change: Partial<AdoptionFacts> = {},
+  names: string[] = [],
+  answer?: PlanArrival,
+) {
+  const source = { ...host(1, domains), records: [] };
+  const facts = {
+    source,
+    targets: [host(2), host(3)],
+    master: 2,
+    managed: [],
+    records: [],
+    lacks: new Map(),
+  };
+  const emptiest = ({ hosts }: Arrival) =>
+    hosts.toSorted((left, right) => left.memoryMib - right.memoryMib)[0]?.node ?? null;
+  const planning = planAdoption({ ...facts, ...change }, names);
+  let next = planning.next();
+  while (next.done !== true) next = planning.next(answer ?? { to: emptiest(next.value.arrival), why: null });
+  return next.value;
+}
+
+const refusal = (code: string, hint: string) => expect.objectContaining({ code, hint: mentioning(hint) });
+
+describe("vm adopt", () => {
+  it("takes a VM that is off as it is, also without a master", () => {
+    expect(plan([domain("a", { state: "off" })], { master: null })).toMatchObject([{ kind: "take" }]);
+  });
+
+  it("is refused for a running VM without a master", () => {
+    expect(() => plan([domain("a")], { master: null })).toThrow(refusal("NOT_MASTER", "quorate status"));
+  });
+
+  it("counts the targets' running domains, and the VMs that it has planned to move there", () => {
+    const targets = [host(2, [domain("x")]), host(3, [domain("y", { state: "off" })])];
+    expect(plan([domain("c"), domain("a"), domain("b")], { targets })).toMatchObject([
+      { vm: "a", to: 3 },
+      { vm: "b", to: 2 },
+      { vm: "c", to: 3 },
+    ]);
+  });
+
+  it.each<[Partial<DiscoveredDomain>, string, string]>([
+    [{ problem: "it has no memory", meaning: null }, "no memory", "virsh dumpxml a"],
+    [{ problem: "it was released", state: "off" }, "released", "virsh dumpxml a"],
+    [{ state: "paused" }, "paused", "virsh resume a"],
+    [{ leaving: undefined }, "ended", "vm adopt a"],
+    [
+      { leaving: { ...LEAVING, obstacles: [{ why: "it has a GPU", hint: "Remove it." }] } },
+      "GPU",
+      "Remove it.",
+    ],
+  ])("leaves a domain with %j alone", (change, why, hint) => {
+    expect(plan([domain("a", change)])).toMatchObject([
+      { kind: "stay", why: mentioning(why), hint: mentioning(hint) },
+    ]);
+  });
+
+  it("moves a VM that uses its host's processor only to a host with that processor", () => {
+    const domains = [domain("a", { leaving: { ...LEAVING, sameProcessor: true } })];
+    const other = host(2, [], "Xeon");
+    expect(plan(domains, { targets: [other, host(3)] })).toMatchObject([{ to: 3 }]);
+    expect(plan(domains, { targets: [other] })).toMatchObject([{ kind: "stay", why: mentioning("EPYC") }]);
+  });
+
+  it("moves no VM to a host that lacks something for it", () => {
+    const lackedBy = (...nodes: number[]) => ({
+      lacks: new Map([
+        ["a", [{ kind: "bridge" as const, what: "the bridge br2", remedy: "Add it.", nodes }]],
+      ]),
+    });
+    expect(plan([domain("a")], lackedBy(2))).toMatchObject([{ to: 3 }]);
+    expect(plan([domain("a")], lackedBy(2, 3))).toMatchObject([
+      { why: "nodes 2, 3 lack the bridge br2", hint: "Add it." },
+    ]);
+  });
+
+  it("passes on the master's refusal, and whether it waits for reports", () => {
+    const refused = (answer: PlanArrival) => plan([domain("a")], {}, [], answer);
+    expect(refused({ to: null, why: "no room" })).toMatchObject([{ why: "no room", awaitsReports: false }]);
+    expect(refused({ to: null, why: "silent", silent: [3] })).toMatchObject([{ awaitsReports: true }]);
+  });
+
+  it("continues an interrupted adoption, but only on the VM's host", () => {
+    const known = { managed: ["a"], records: [HALF_ADOPTED] };
+    const source = { ...host(1), records: [HALF_ADOPTED] };
+    expect(plan([], { ...known, source })).toEqual([{ vm: "a", domain: null, kind: "move", to: 2 }]);
+    expect(() => plan([], known, ["a"])).toThrow(refusal("MACHINE_UNKNOWN", "on the VM's host"));
+  });
+
+  it("has nothing to do for a managed VM, and is refused for an unknown name", () => {
+    expect(plan([], { managed: ["a"], records: [record()] }, ["a", "a"])).toMatchObject([{ kind: "done" }]);
+    expect(() => plan([domain("a")], {}, ["a", "b"])).toThrow(refusal("MACHINE_UNKNOWN", "vm discover"));
+  });
+});
+
+describe("vm define", () => {
+  const domains = [domain("a"), domain("b", { hasSavedState: true, problem: "its memory is saved" })];
+
+  it("reads a domain's XML, unless its memory is saved or the host has no such domain", () => {
+    expect(definitionToManage(domains, 1, "a")).toBe("<a/>");
+    expect(() => definitionToManage(domains, 1, "b")).toThrow(refusal("MACHINE_BUSY", "repeat"));
+    expect(() => definitionToManage(domains, 1, "c")).toThrow(refusal("MACHINE_UNKNOWN", "vm discover"));
+  });
+
+  it("advises an adoption only for a running domain that can be adopted", () => {
+    expect([true, false].map((can) => unmanagedError("a", can).hint.includes("vm adopt a"))).toEqual([
+      true,
+      false,
+    ]);
+  });
+});

@@ -1,0 +1,87 @@
+/** The host on which `vm unprotect` or `vm release` was given sends its steps to the VM's host. */
+import { QuorateError } from "@quorate/contracts";
+import { known, record, report } from "@quorate/queries/test/vm-fixture";
+import { mentioning } from "@quorate/testing";
+import { beforeEach, expect, it } from "vitest";
+import type { CommandContext } from "../../src/vm/commands/context.ts";
+import { protect } from "../../src/vm/commands/protect.ts";
+import { release } from "../../src/vm/commands/release.ts";
+
+const UNPROTECT = { kind: "protect" as const, names: ["a"], isWanted: false };
+const RELEASE = { kind: "release", vm: "a", undo: false } as const;
+
+let steps: string[];
+let failures: Record<string, QuorateError>;
+let away: number[];
+let isProtected: boolean;
+
+beforeEach(() => {
+  [steps, failures, away, isProtected] = [[], {}, [], true];
+});
+
+/** The command is given on node 4. Node 2 is master, and runs the VM a. */
+function context(isDryRun = false): CommandContext {
+  const request = async (
+    _service: string,
+    verb: string,
+    node: number,
+    body: { protected?: boolean; action?: string },
+  ) => {
+    if (verb === "status")
+      return { quorum: { leader: 2, fences: node === 2 ? away.map((each) => ({ node: each })) : [] } };
+    if (verb === "machines") return vms();
+    const step = body.action ?? (body.protected === true ? "protect" : "unprotect");
+    steps.push(`${step} ${node}`);
+    const failure = failures[step];
+    if (failure !== undefined) throw failure;
+    isProtected = body.protected ?? isProtected;
+    return { refused: [], isRunning: true, dependsOn: [], volumes: [] };
+  };
+  return { bus: { nodeId: 4, request }, by: null, isDryRun } as unknown as CommandContext;
+}
+
+function vms() {
+  const own = report(
+    2,
+    [record("a", isProtected ? {} : { unprotected: { revision: 1, stage: "open" } })],
+    ["a"],
+  );
+  const reported = { ...own, copies: own.copies.map((each) => ({ ...each, unprotected: !isProtected })) };
+  return known({ report: reported, reports: [reported], table: [], blocked: [] });
+}
+
+it("only asks the VM's host in a dry run, which has the sentences of the release", async () => {
+  const { effects, outcome } = await release(context(true), RELEASE);
+  await protect(context(true), UNPROTECT);
+  expect(steps).toEqual(["check 2"]);
+  expect(await release(context(), RELEASE)).toMatchObject({
+    effects,
+    outcome,
+    released: { isChanged: true },
+  });
+  expect(steps).toEqual(["check 2", "unprotect 2", "release 2"]);
+});
+
+it.each([
+  ["MACHINE_BUSY", true],
+  ["REQUEST_TIMEOUT", false],
+] as const)(
+  "protects the VM again only if its host has certainly not released it: %s",
+  async (code, isAgain) => {
+    failures = { release: new QuorateError(code, "It failed.", "") };
+    await expect(release(context(), RELEASE)).rejects.toMatchObject({ code });
+    expect(isProtected).toBe(isAgain);
+  },
+);
+
+it("learns from the master which host is away, and changes nothing then", async () => {
+  away = [8];
+  await expect(release(context(), RELEASE)).rejects.toThrow(/node 8 is away/i);
+  await expect(protect(context(), UNPROTECT)).rejects.toThrow(/node 8 is away/i);
+  expect(steps).toEqual([]);
+});
+
+it("does not say that a VM stays protected if its host may have got the request", async () => {
+  failures = { unprotect: new QuorateError("REQUEST_TIMEOUT", "No answer.", "") };
+  await expect(protect(context(), UNPROTECT)).rejects.toThrow(mentioning("not known", "node 2"));
+});
