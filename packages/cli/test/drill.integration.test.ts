@@ -1,8 +1,8 @@
 import { appendFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
-import { type Drill, storeDrill, storedDrills } from "@quorate/queries";
 import { until, temporaryDirectory } from "@quorate/testing";
+import { type Drill, storeDrill, storedDrills } from "@quorate/runtime";
 import { afterEach, describe, expect, it } from "vitest";
 import { handOverLine } from "../src/commands/drill/drill-text.ts";
 import { PortProbe } from "../src/commands/drill/port-probe.ts";

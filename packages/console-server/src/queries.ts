@@ -1,7 +1,6 @@
 import {
   askVersions,
   downNode,
-  type Drill,
   fetchStorageList,
   fetchUnmanagedVms,
   fetchVmDetails,
@@ -13,7 +12,6 @@ import {
   peerReports,
   type HostVersion,
   hostVersions,
-  storedDrills,
   type Links,
   linksOf,
   locateNode,
@@ -22,10 +20,8 @@ import {
   type VmList,
   type VmPlan,
   type NodeDirs,
-  openScreen,
   planWithout,
   readVersions,
-  type RemoteScreen,
   runningConfiguration,
   type Status,
   type StorageList,
@@ -48,10 +44,11 @@ import {
   type PlanSentences,
   type VmCommand,
 } from "@quorate/contracts";
-import type { Bus } from "@quorate/runtime";
+import { type Bus, type Drill, storedDrills } from "@quorate/runtime";
 import { previewOf } from "./actions/previews.ts";
 import { vmPreview } from "./actions/vm-previews.ts";
 import type { ClusterPoller } from "./poller.ts";
+import { openScreen, type RemoteScreen } from "./screen/remote-screen.ts";
 import { sharedAnswer } from "./shared-answer.ts";
 
 /** The limit on rows is low because reading them blocks the journal's process. */

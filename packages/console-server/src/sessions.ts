@@ -1,6 +1,7 @@
 import { createHmac } from "node:crypto";
-import { type Session, SessionSchema, consumeLogin } from "@quorate/queries";
+import { type Session, SessionSchema } from "@quorate/queries";
 import { hasExpired, LOGIN_LIFETIME_MS, type NodeId } from "@quorate/contracts";
+import { consumeLogin } from "@quorate/runtime";
 import type { AccessTokens } from "./access-tokens.ts";
 import type { CookieSigner } from "./cookie-signer.ts";
 import { expiryText, LoginFailed } from "./errors.ts";

@@ -17,8 +17,15 @@ import {
   waitsToLeaveLast,
   withLateHosts,
 } from "@quorate/core-maintenance";
-import { ASK_LIMIT_MS, readNotifiedShutdown } from "@quorate/queries";
-import { type Bus, bootId, loadStateFile, monotonicUs, writeStateFileSync } from "@quorate/runtime";
+import { ASK_LIMIT_MS } from "@quorate/queries";
+import {
+  type Bus,
+  bootId,
+  loadStateFile,
+  monotonicUs,
+  readNotifiedShutdown,
+  writeStateFileSync,
+} from "@quorate/runtime";
 import { z } from "zod";
 import { askHost, bootsOf } from "./cluster-state.ts";
 import type { HostControl } from "./host-control.ts";
@@ -122,7 +129,7 @@ export class HostShutdown {
       const facts = {
         areVmsOff: answer?.mayGo === true,
         haveAllRead: await this.#haveAllRead(run, readers),
-        isNotified: !existsSync(notifyFile) || readNotifiedShutdown(runDir) === run.id,
+        isNotified: !existsSync(notifyFile) || readNotifiedShutdown(runDir)?.id === run.id,
       };
       if (!this.#isPoweringOff && mayPowerOff(times, facts, nowMs())) {
         this.#isPoweringOff = true;

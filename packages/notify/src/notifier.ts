@@ -19,13 +19,15 @@ import {
   type NotifyState,
   step,
 } from "@quorate/core-notify";
-import { hostVersions, locateNode, storeNotifiedShutdown, storeNotifyProblems } from "@quorate/queries";
+import { hostVersions, locateNode } from "@quorate/queries";
 import {
   Bus,
   loadStateFile,
   notifyFilePath,
   QUORATE_VERSION,
   type ServiceContext,
+  storeNotifiedShutdown,
+  storeNotifyProblems,
   writeStateFileSync,
 } from "@quorate/runtime";
 import { BlackoutWatch } from "./blackout-watch.ts";
@@ -117,7 +119,7 @@ export class Notifier {
     this.#store();
     const receivers = [...(this.#file?.receivers.keys() ?? [])];
     if (this.#shutdown !== null && isNotified(this.#shutdown, this.#state.incidents.cluster, receivers))
-      storeNotifiedShutdown(this.#where.runDir, this.#shutdown);
+      storeNotifiedShutdown(this.#where.runDir, { id: this.#shutdown });
     storeNotifyProblems(
       this.#where.runDir,
       problemsOf(this.#state, this.#file?.refusal ?? null, this.#silent),

@@ -12,8 +12,8 @@ export {
   runningConfiguration,
   runningText,
 } from "./configuration-file.ts";
-export { consoleAddresses, createLogin, type Session, SessionSchema, consumeLogin } from "./console-login.ts";
-export { type Drill, DrillSchema, type HandOver, storeDrill, storedDrills } from "./stored-drills.ts";
+export { consoleAddresses, type Session, SessionSchema } from "./console-login.ts";
+export type { Drill, HandOver } from "@quorate/runtime";
 export { addToAudit, queryJournal } from "./journal-source.ts";
 export {
   type VmLine,
@@ -79,11 +79,7 @@ export {
 export { replicateNotes } from "./vm/replicate-hint.ts";
 export { lackWithRemedy, offerNotes } from "./vm/offers.ts";
 export { parseDuration, parseMoment } from "./parse-time.ts";
-export { readNotifiedShutdown, storeNotifiedShutdown } from "./notified-shutdown.ts";
 export { recentStops, recentStopsText } from "./vm/recent-stops.ts";
-export { storeNotifyProblems } from "./notify-problems.ts";
-export { type RealTimeState, storeRealTimeState } from "./real-time-state.ts";
-export { storeRollingRestartProblem } from "./rolling-restart-problem.ts";
 export {
   snapshotOver,
   locateNode,
@@ -164,7 +160,6 @@ export { migrationText } from "./vm/migration-text.ts";
 export { brokenGroups, groupWarnings } from "./vm/broken-groups.ts";
 export { healthText } from "./vm/health.ts";
 export { failbackText } from "./vm/failback-text.ts";
-export { openScreen, type RemoteScreen } from "./vm/screen.ts";
 export { discoverDomains, fetchUnmanagedVms, type UnmanagedVms, UnmanagedVmsSchema } from "./vm/unmanaged.ts";
 export { type LeaseLapses, LeaseLapsesSchema, isNetworkLapse, readLeaseLapses } from "./lease-lapses.ts";
 export { stopNotes } from "./vm/stops.ts";

@@ -79,6 +79,16 @@ export { TwoSlotStateFile } from "./storage/state-slots.ts";
 export { sweepTemporaries, writeFileDurably, writeFileDurablySync } from "./storage/durable-file.ts";
 export { type RevisionEntry, revisionEntryName, readRevisionHistory } from "./storage/revision-history.ts";
 export { type RevisionPaths, type RunningRevision, readRunningRevision } from "./storage/running-revision.ts";
+export { consumeLogin, createLogin } from "./storage/console-logins.ts";
+export { readNotifiedShutdown, storeNotifiedShutdown } from "./storage/notified-shutdown.ts";
+export { readNotifyProblems, storeNotifyProblems } from "./storage/notify-problems.ts";
+export { readRealTimeState, type RealTimeState, storeRealTimeState } from "./storage/real-time-state.ts";
+export {
+  readRollingRestartProblem,
+  type RollingRestartProblem,
+  storeRollingRestartProblem,
+} from "./storage/rolling-restart-problem.ts";
+export { type Drill, DrillSchema, type HandOver, storeDrill, storedDrills } from "./storage/stored-drills.ts";
 export { readRunFile, writeRunFileSync } from "./storage/run-file.ts";
 export { readConsoleEndpoints, writeConsoleEndpoints } from "./storage/console-endpoints.ts";
 export {

@@ -1,5 +1,5 @@
 import { REAL_TIME_VARIABLE, type Reason } from "@quorate/contracts";
-import { type RealTimeState, storeRealTimeState } from "@quorate/queries";
+import { type RealTimeState, storeRealTimeState } from "@quorate/runtime";
 import { lockPrograms } from "./lock-programs.ts";
 import { findTool } from "./programs.ts";
 import { RealTimeProcess } from "./real-time-process.ts";

@@ -1,9 +1,8 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { storeRollingRestartProblem } from "@quorate/queries";
 import type { Reason } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { type Bus, LOW_SPACE_BYTES, freeSpaceBytes } from "@quorate/runtime";
+import { type Bus, LOW_SPACE_BYTES, freeSpaceBytes, storeRollingRestartProblem } from "@quorate/runtime";
 import { awaitMigrations } from "./await-migrations.ts";
 import { isOutdated } from "./build.ts";
 import { nodeProblems } from "./node-problems.ts";

@@ -2,8 +2,8 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { apiDocument } from "@quorate/console-server/api-document";
 import { type Action, ActionSchema } from "@quorate/console-server/actions";
-import { createLogin } from "@quorate/queries";
 import { mentioning } from "@quorate/testing";
+import { createLogin } from "@quorate/runtime";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { type ConsoleHost, startConsoleHosts } from "./console-hosts.ts";
 

@@ -1,7 +1,6 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { createLogin } from "@quorate/queries";
-import { createLogger, Metrics, serveHealth } from "@quorate/runtime";
+import { createLogger, createLogin, Metrics, serveHealth } from "@quorate/runtime";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { startScreenSite } from "./screen-site.ts";
 

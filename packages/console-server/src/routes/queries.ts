@@ -1,5 +1,4 @@
 import {
-  DrillSchema,
   HostVersionSchema,
   LinksSchema,
   ListedGroupSchema,
@@ -16,6 +15,7 @@ import {
   VmPlanSchema,
   WhySchema,
 } from "@quorate/queries";
+import { DrillSchema } from "@quorate/runtime";
 import type { FastifyPluginAsyncZod } from "fastify-type-provider-zod";
 import { z } from "zod";
 import { limitQueryRate, requireReaderUnlessLocal } from "../guards.ts";

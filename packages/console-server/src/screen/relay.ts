@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/contracts";
-import type { RemoteScreen } from "@quorate/queries";
 import type { WebSocket } from "ws";
+import type { RemoteScreen } from "./remote-screen.ts";
 
 /**
  * Passes bytes both ways until either side ends. Each direction takes more only when the last has been delivered, so

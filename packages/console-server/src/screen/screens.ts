@@ -1,8 +1,9 @@
 import type { IncomingMessage } from "node:http";
 import { QuorateError } from "@quorate/contracts";
-import { failureJson, type RemoteScreen } from "@quorate/queries";
+import { failureJson } from "@quorate/queries";
 import { type WebSocket, WebSocketServer } from "ws";
 import { relay } from "./relay.ts";
+import type { RemoteScreen } from "./remote-screen.ts";
 
 const SCREENS_LIMIT = 32;
 /** noVNC sends 10 KiB at most. */

@@ -1,5 +1,18 @@
 /** `vm adopt` (ADR 44): which domains of a host are adopted, how, and why the others are not. */
-import { type DiscoveredDomain, lackText, type NodeId, type Processor, processorDifference, QuorateError, quotedForShell, UNGATED_PROCESS_NOTE, type UnmetRequirement, type VmId, type VmRecord, type VmReport } from "@quorate/contracts";
+import {
+  type DiscoveredDomain,
+  lackText,
+  type NodeId,
+  type Processor,
+  processorDifference,
+  QuorateError,
+  quotedForShell,
+  UNGATED_PROCESS_NOTE,
+  type UnmetRequirement,
+  type VmId,
+  type VmRecord,
+  type VmReport,
+} from "@quorate/contracts";
 import type { Arrival, PlanArrival } from "../planner/plan-arrival.ts";
 import { unknownDomain } from "./unmanaged-domain.ts";
 

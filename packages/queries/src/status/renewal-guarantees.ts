@@ -1,8 +1,7 @@
 /** Says whether busy CPUs or a shortage of memory can delay the renewal of this host's leases (ADR 73). */
 import { readFileSync } from "node:fs";
 import { quotedForShell, REAL_TIME_VARIABLE, type ReportMessage } from "@quorate/contracts";
-import { pidFilePath, readPidFile } from "@quorate/runtime";
-import { type RealTimeState, readRealTimeState } from "../real-time-state.ts";
+import { pidFilePath, readPidFile, readRealTimeState, type RealTimeState } from "@quorate/runtime";
 
 type Guarantee = ReportMessage["guarantees"][number];
 /** Returns the content of a file of the kernel, or "" if there is none. */

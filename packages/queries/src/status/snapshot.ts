@@ -25,17 +25,18 @@ import {
   monotonicUs,
   pidFilePath,
   readNodeFile,
+  readNotifyProblems,
   readPidFile,
+  readRollingRestartProblem,
   type RefusedFile,
   readRunningRevision,
   readStateFile,
   refusedStateFiles,
   freeSpaceBytes,
+  type RollingRestartProblem,
 } from "@quorate/runtime";
 import { ASK_LIMIT_MS, openBus } from "../bus-client.ts";
 import { parseConfiguration } from "../configuration-file.ts";
-import { readNotifyProblems } from "../notify-problems.ts";
-import { readRollingRestartProblem, type RollingRestartProblem } from "../rolling-restart-problem.ts";
 import { askJournal, type JournalAnswer } from "../journal-source.ts";
 import type { VmKnowledge } from "../vm/lines.ts";
 import type { askOtherHost } from "./other-hosts.ts";

@@ -1,6 +1,13 @@
-import { consoleAddresses, createLogin, type NodeDirs, runningConfiguration } from "@quorate/queries";
+import { consoleAddresses, type NodeDirs, runningConfiguration } from "@quorate/queries";
 import { QuorateError } from "@quorate/contracts";
-import { DEFAULT_RUN_DIR, healthPortOf, loopbackListener, readNodeFile, person } from "@quorate/runtime";
+import {
+  createLogin,
+  DEFAULT_RUN_DIR,
+  healthPortOf,
+  loopbackListener,
+  readNodeFile,
+  person,
+} from "@quorate/runtime";
 import { askHealthPort } from "../../health-port.ts";
 import type { CommandResult } from "../../output.ts";
 

@@ -1,4 +1,5 @@
-import { type Drill, type HandOver, localTime } from "@quorate/queries";
+import { localTime } from "@quorate/queries";
+import { type Drill, type HandOver } from "@quorate/runtime";
 
 function time(ms: number): string {
   return ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(1)} s`;

@@ -1,15 +1,5 @@
-import { retryTransient } from "@quorate/runtime";
-import {
-  type Drill,
-  findNode,
-  type HandOver,
-  storeDrill,
-  storedDrills,
-  locateNode,
-  type NodeDirs,
-  statusOf,
-  takeSnapshot,
-} from "@quorate/queries";
+import { type Drill, type HandOver, retryTransient, storedDrills, storeDrill } from "@quorate/runtime";
+import { findNode, locateNode, type NodeDirs, statusOf, takeSnapshot } from "@quorate/queries";
 import {
   type ClusterConfig,
   EXIT_CODES,

@@ -1,10 +1,6 @@
 /** `quorate drill --host-loss`: one host is cut off from the others for a few seconds, as if it had died. */
 import {
-  type Drill,
   findNode,
-  type HandOver,
-  storeDrill,
-  storedDrills,
   type VmLine,
   vmLines,
   type NodeDirs,
@@ -14,6 +10,7 @@ import {
 } from "@quorate/queries";
 import { type ClusterConfig, type NodeId, QuorateError, type QuorumMessage } from "@quorate/contracts";
 import { cutScript, UNCUT_SCRIPT, scriptError, sshNameOf, type HostShell } from "@quorate/provision";
+import { type Drill, type HandOver, storeDrill, storedDrills } from "@quorate/runtime";
 import { handOverLine } from "./drill-text.ts";
 import { DrillMonitor } from "./monitor.ts";
 import type { Output, CommandResult } from "../../output.ts";

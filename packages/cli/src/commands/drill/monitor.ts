@@ -1,7 +1,7 @@
 import { setTimeout } from "node:timers/promises";
-import type { HandOver } from "@quorate/queries";
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
+import { type HandOver } from "@quorate/runtime";
 import { PROBE_EVERY_MS, PortProbe } from "./port-probe.ts";
 import type { ResponseLog } from "./response-log.ts";
 

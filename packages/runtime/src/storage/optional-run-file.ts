@@ -1,9 +1,9 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { readRunFile, writeRunFileSync } from "@quorate/runtime";
 import type { z } from "zod";
+import { readRunFile, writeRunFileSync } from "./run-file.ts";
 
-/** A file in the run directory in which a process leaves a note for `status`. Null stands for a missing file. */
+/** A file in the run directory in which a process leaves a note for others. Null stands for a missing file. */
 export function optionalRunFile<Note extends object>(name: string, schema: z.ZodType<Note>, mode: number) {
   return {
     read: (runDir: string): Note | null => {

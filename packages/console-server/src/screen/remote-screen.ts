@@ -6,9 +6,8 @@ import {
   SCREEN_CHUNK_BYTES,
   SCREEN_READ_WAIT_MS,
 } from "@quorate/contracts";
+import { fetchVmKnowledge, linesOf } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
-import { linesOf } from "./lines.ts";
-import { fetchVmKnowledge } from "./requests.ts";
 
 const SERVICE = "failover-actuator";
 const LIMIT_MS = SCREEN_READ_WAIT_MS + 5000;
