@@ -160,6 +160,19 @@ function lateReturn(kind: StorageKind): Generator {
   return withGrace(withWait(base, WAIT, base.name), 12);
 }
 
+const slowDestroy = storageCase(
+  "nbd",
+  "slow-destroy",
+  "A host returns after its VMs have started elsewhere, and takes several tokens to destroy their old instances.",
+  (round) => {
+    const { host } = gather(round);
+    const tokens = round.between(5, 7);
+    round.isolate(AT, host, tokens);
+    round.delay(AT + tokens - 0.1, "kernel-slow", host, 8, 5);
+    round.expectStarts(AT, END, 1);
+  },
+);
+
 function hungShutdown(kind: StorageKind): Generator {
   const base = storageCase(
     kind,
@@ -219,4 +232,5 @@ export const slowSteps: readonly Generator[] = [
   withWait(nbdResetStart, LONG_WAIT, nbdResetStart.name),
   withGrace(withWait(ignoredShutdown, LONG_WAIT, ignoredShutdown.name), null),
   withWait(nfsSlowMount, LONG_WAIT, nfsSlowMount.name),
+  slowDestroy,
 ];

@@ -27,7 +27,6 @@ export const CATCHING_SEEDS: Readonly<Record<string, { generator: string; seed: 
   "returning-host-keeps-its-vms": { generator: "machines-blip", seed: 61 },
   "rebooted-host-is-not-awaited": { generator: "machines-lost-host", seed: 16 },
   "end-before-protected": { generator: "machines-unprotected-unheard", seed: 9 },
-  "settled-before-protected": { generator: "machines-mixed-unprotected", seed: 282 },
   "unprotected-is-not-overtaken": { generator: "machines-unprotected", seed: 8 },
   "grace-is-committed-first": { generator: "machines-lost-host", seed: 8 },
   "grace-is-confirmed-by-the-gates": { generator: "grace-changed", seed: 18 },

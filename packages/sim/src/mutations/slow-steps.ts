@@ -63,7 +63,7 @@ export const SLOW_STEP_GUARDS = guards({
       ),
       STRAYS_COME_BACK,
     ],
-    attempts: [seedsOf("san-late-step", 40)],
+    attempts: [seedsOf("nbd-slow-destroy", 20)],
     note: "The master's own check for instances that were given to another host is removed with it.",
   },
   "start-is-not-killed": {

@@ -48,7 +48,7 @@ export const UNPROTECTED = guards({
     edits: [
       { file: `${VM}/agent/protection.ts`, find: "context.nowUs < settledUs", replace: "context.nowUs < 0" },
     ],
-    attempts: [seedsOf("machines-mixed-unprotected", 400)],
+    attempts: [seedsOf("machines-protected-while-fenced", 10)],
   },
   "unprotected-is-not-overtaken": {
     rule: "An unprotected VM keeps its memory when its host comes back while another one is away.",

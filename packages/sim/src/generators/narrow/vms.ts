@@ -282,4 +282,18 @@ export const narrowVms: readonly Generator[] = [
       protect(round, 21, true);
     },
   }),
+  inRounds({
+    name: "machines-protected-while-fenced",
+    about:
+      "Unprotected VMs are protected again on a host that was fenced long ago, and whose reports still reach the master.",
+    tokens: 20,
+    vms: VMS.length,
+    play(round) {
+      const [host] = round.assignRoles().others;
+      gatherVms(round, host);
+      protect(round, 5, false);
+      round.crash(7, host, "evaluator", 8);
+      for (const vm of VMS) round.at(round.between(11, 13), { kind: "vm-protection", vm, protected: true });
+    },
+  }),
 ];
