@@ -17,7 +17,7 @@ export const COMMAND_GUARDS = guards({
     attempts: [seedsOf("records-stored-alone", 10)],
   },
   "records-read-by-quorum": {
-    rule: "A new master reads hosts until the unread ones are no quorum.",
+    rule: "A new master reads the records of hosts until the unread hosts cannot form a quorum.",
     edits: edit(
       LEADING,
       "status?.isComplete !== true) >= cluster.quorumVotes",
@@ -55,7 +55,7 @@ export const COMMAND_GUARDS = guards({
     attempts: [seedsOf("commands-race", 5)],
   },
   "records-read-before-new-votes": {
-    rule: "† A master changes no nodes or votes before it has read the records.",
+    rule: "A master changes no nodes or votes before it has read the records.",
     edits: edit(
       "packages/core-config/src/change-rules.ts",
       "if (unread === null) return false;",
@@ -70,7 +70,7 @@ export const COMMAND_GUARDS = guards({
     settled: "No seed is known to reach it. `core-vm/test/desired.test.ts` fails without the guard.",
   },
   "unread-records-are-not-none": {
-    rule: "† A master that cannot read the records does not assume that there are none.",
+    rule: "A master that cannot read the records does not assume that there are none.",
     edits: edit(
       `${RECORDS}/cache.ts`,
       "return leader === node ?",

@@ -11,7 +11,7 @@ const CHANGES = "packages/core-config/src/change-rules.ts";
  */
 export const CONFIG_STORE_GUARDS = guards({
   "configuration-checked-on-votes": {
-    rule: "A candidate's configuration is as new as each voter's of some quorum.",
+    rule: "A candidate wins only if its configuration is at least as new as that of each voter in its quorum.",
     edits: [
       {
         file: ELECTION,
@@ -27,7 +27,7 @@ export const CONFIG_STORE_GUARDS = guards({
     attempts: [seedsOf("documents-in-doubt", 20), seedsOf("mixed", 30)],
   },
   "voters-check-the-configuration": {
-    rule: "The same, at the voter alone: what a candidate knows of its voters may be old.",
+    rule: "A voter refuses a candidate whose configuration is older than its own.",
     edits: [
       {
         file: ELECTION,
@@ -37,10 +37,10 @@ export const CONFIG_STORE_GUARDS = guards({
     ],
     attempts: [seedsOf("documents-in-doubt", 40)],
     settled:
-      "A second belt: the candidate has looked at the same documents in voter states that are at most half a token old, and a voter's answer to its question is of the same kind. Both looks removed together are `configuration-checked-on-votes`, which is missed; alone, 40 seeds broke nothing.",
+      "The candidate makes the same comparison, with voter states that are at most half a token old. `configuration-checked-on-votes` removes both checks, and is caught. With only this one removed, 40 seeds violated nothing.",
   },
   "stored-counts-in-its-term": {
-    rule: "A document is taken only from the master that is followed, under its term, and the master counts only voter states of its own term that follow it.",
+    rule: "A node accepts a config revision only from the master that it follows, in that master's term. The master counts only its followers of that term.",
     edits: [
       {
         file: CONFIG_STORE,
@@ -56,10 +56,10 @@ export const CONFIG_STORE_GUARDS = guards({
       },
     ],
     attempts: [seedsOf("late-document", 15)],
-    note: "Three belts: what is taken, whose voter states are counted, and that a voter votes for nobody with an older document. The first two are removed together; either alone is not missed.",
+    note: "Both checks are removed, because no seed catches either alone. A third remains: a voter refuses a candidate with an older revision.",
   },
   "restamp-by-the-new-master": {
-    rule: "A new master first commits the newest document of its quorum, stamped with its own term; until then nothing counts as committed.",
+    rule: "A new master first commits the newest config revision of its quorum under its own term. Until then, no revision counts as committed.",
     edits: [
       { file: CONFIG_STORE, find: "if (stored.term === durable.term && isQuorum(", replace: "if (isQuorum(" },
       {
@@ -83,7 +83,7 @@ export const CONFIG_STORE_GUARDS = guards({
     attempts: [seedsOf("documents-in-doubt", 15)],
   },
   "joint-quorums": {
-    rule: "Any change of nodes or votes is joint: both quorums until it commits and T(1 + rho) after.",
+    rule: "A change of nodes or votes needs both the old and the new quorum, until T(1 + rho) after its commit.",
     edits: [
       {
         file: CONFIG_STORE,
@@ -94,7 +94,7 @@ export const CONFIG_STORE_GUARDS = guards({
     attempts: [seedsOf("changing-votes", 20)],
   },
   "missed-changes-count": {
-    rule: "Who stores a change without those before it counts by all of them that its master still counts by (ADR 9).",
+    rule: "A node that has skipped changes of the votes requires every quorum that its master still requires (ADR 9).",
     edits: [
       {
         file: CONFIG_STORE,
@@ -105,7 +105,7 @@ export const CONFIG_STORE_GUARDS = guards({
     attempts: [seedsOf("change-slept-through", 20)],
   },
   "missed-changes-count-for-grants": {
-    rule: "It also grants nothing to a node that has not stored the last of them.",
+    rule: "A node that has skipped changes of the votes grants no lease to a node that lacks the last of them.",
     edits: [
       {
         file: CONFIG_STORE,
@@ -116,7 +116,7 @@ export const CONFIG_STORE_GUARDS = guards({
     attempts: [seedsOf("change-slept-through", 20, { nodes: 5 })],
   },
   "joint-until-old-promises-are-over": {
-    rule: "Joint until it commits and T(1 + rho) after.",
+    rule: "The old quorum is still required for T(1 + rho) after a change of the votes is committed.",
     edits: [
       {
         file: CONFIG_STORE,
@@ -127,7 +127,7 @@ export const CONFIG_STORE_GUARDS = guards({
     attempts: [seedsOf("lease-of-the-old-votes", 30)],
   },
   "no-grant-without-the-last-change": {
-    rule: "No grant to a node that has not stored the last change of the votes (ADR 9).",
+    rule: "A voter grants no lease to a node that has not stored the last change of the votes (ADR 9).",
     edits: [
       {
         file: "packages/core-quorum/src/step.ts",
@@ -138,17 +138,17 @@ export const CONFIG_STORE_GUARDS = guards({
     attempts: [seedsOf("lease-of-the-old-votes", 30)],
   },
   "one-change-at-a-time": {
-    rule: "One change of nodes or votes at a time.",
+    rule: "Only one change of nodes or votes is in progress at a time.",
     edits: [
       { file: LEADING, find: "  if (quorum.joint) return;\n", replace: "" },
       { file: CHANGES, find: "if (changes.length > 1) {", replace: "if (changes.length > 100) {" },
     ],
     attempts: [seedsOf("changing-votes", 30)],
     settled:
-      "The evaluator counts every electorate that is not settled yet, however many are in flight (`joint-quorums`). One at a time keeps the argument short and lets a change be committed at all.",
+      "The quorum-evaluator requires the quorums of all unsettled changes, however many there are (`joint-quorums`). The rule only keeps the proof short, and lets each change be committed.",
   },
   "node-leaves-fenced": {
-    rule: "A node leaves the list only when out of the view and fenced.",
+    rule: "A node is removed from the node list only when it is out of the view and fenced.",
     edits: [
       {
         file: CHANGES,
@@ -158,19 +158,19 @@ export const CONFIG_STORE_GUARDS = guards({
     ],
     attempts: [seedsOf("changing-nodes", 15, { nodes: 5 })],
     settled:
-      "A VM is given away only on a verdict, and a node that is not on the list gets none: without the rule the VMs of a node that left alive are nobody's and stay down, they do not run twice. The simulator's operators switch a host off before they take it off the list, as the manual says. Tried with one who does not: nothing ran twice.",
+      "The simulated administrators switch a host off before they remove it, as the manual says. In a trial with one who did not, no VM ran twice.",
   },
   "digest-checked-on-fetch": {
-    rule: "Others request it over the bus, check the digest, then store.",
+    rule: "A node checks the digest of a fetched config revision before it stores it.",
     edits: [
       { file: FOLLOWING, find: "if (digest !== ref.digest) {", replace: "if (digest === undefined) {" },
     ],
     attempts: [seedsOf("documents-in-doubt", 20)],
     settled:
-      "The simulator alters no document on its way and on no disk, and routes are mutual TLS: nodes that hold the key keep the protocol. The rule is for torn files and faults of ours; core-config's tests try it.",
+      "The simulator corrupts no revision in transit or on disk, and routes use mutual TLS. The check is for torn files and bugs, and the tests of core-config cover it.",
   },
   "fetched-under-the-same-mastership": {
-    rule: "What was asked for under one mastership must not arrive under the next as if it were its own.",
+    rule: "A config revision that was requested under one master is dropped if it arrives under the next.",
     edits: [
       {
         file: FOLLOWING,
@@ -181,10 +181,10 @@ export const CONFIG_STORE_GUARDS = guards({
     ],
     attempts: [seedsOf("documents-in-doubt", 30)],
     settled:
-      "Whatever arrives late is taken by the evaluator only from the master that it follows, under its term (`stored-counts-in-its-term`). Kept: without it a useless document would be written down.",
+      "The quorum-evaluator accepts a revision only from the master that it follows, in that master's term (`stored-counts-in-its-term`). This check only avoids a useless write.",
   },
   "committed-before-the-next": {
-    rule: "Nothing follows a document before it is committed; a change is made on what is committed.",
+    rule: "A master makes a new config revision only after the previous one is committed.",
     edits: [
       {
         file: LEADING,
@@ -194,10 +194,10 @@ export const CONFIG_STORE_GUARDS = guards({
     ],
     attempts: [seedsOf("documents-in-doubt", 15)],
     settled:
-      "A later document of the same master replaces an earlier one that is not committed, and only exact ones are counted, so nothing forks. What it buys: an operator's change is made on something that stays.",
+      "A master's later revision replaces its uncommitted one, and only exact matches are counted, so the config store cannot fork. The rule ensures that an administrator's change is based on a revision that lasts.",
   },
   "unsure-write-keeps-its-place": {
-    rule: "What may lie on the disk keeps its place in the order: another content there would fork the register.",
+    rule: "If a failed write may have reached the disk, its version is not used for other content, because that would fork the config store.",
     edits: [
       {
         file: "packages/core-config/src/step.ts",
@@ -213,7 +213,7 @@ export const CONFIG_STORE_GUARDS = guards({
     attempts: [seedsOf("unsure-writes", 20)],
   },
   "witness-set-back": {
-    rule: "A witness that says less than it has said is not heard until it knows as much again.",
+    rule: "A witness whose state has gone back is ignored until it has caught up with what it reported before.",
     edits: [
       {
         file: "packages/core-quorum/src/witness-rollback.ts",
@@ -225,7 +225,7 @@ export const CONFIG_STORE_GUARDS = guards({
     attempts: [seedsOf("witness-set-back", 5)],
   },
   "register-behind-its-promise": {
-    rule: "A register older than what the evaluator promised makes no document, even as master.",
+    rule: "A config store that is older than the revision its quorum-evaluator has reported creates no revision, even on the master.",
     edits: [
       {
         file: "packages/core-config/src/step.ts",

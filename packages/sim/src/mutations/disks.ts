@@ -3,7 +3,7 @@ import { guards, seedsOf } from "./mutation.ts";
 /** Guards that limit what a host may do while its disk refuses writes. */
 export const DISKS = guards({
   "no-vote-without-a-disk": {
-    rule: "Who can write nothing down votes for nobody.",
+    rule: "A node whose disk refuses writes casts no vote.",
     edits: [
       {
         file: "packages/core-quorum/src/election.ts",
@@ -20,7 +20,7 @@ export const DISKS = guards({
     attempts: [seedsOf("disk-refuses-in-trouble", 20)],
   },
   "no-view-without-a-disk": {
-    rule: "Who can write nothing down adopts no view.",
+    rule: "A node whose disk refuses writes adopts no view.",
     edits: [
       {
         file: "packages/core-quorum/src/view.ts",
@@ -31,7 +31,7 @@ export const DISKS = guards({
     attempts: [seedsOf("disk-refuses", 10)],
   },
   "refused-is-taken-back": {
-    rule: "What the disk refused is taken back before anything is said.",
+    rule: "A change of state that the disk has refused is undone before anything is sent.",
     edits: [
       {
         file: "packages/core-quorum/src/health.ts",
@@ -42,7 +42,7 @@ export const DISKS = guards({
     attempts: [seedsOf("disk-refuses-in-trouble", 40)],
   },
   "role-leaves-a-refusing-disk-if-one-can-be-elected": {
-    rule: "A master whose disk refuses writes hands over only where those who can write are a quorum.",
+    rule: "A master whose disk refuses writes hands over only if the nodes that can write form a quorum.",
     edits: [
       {
         file: "packages/core-quorum/src/mastership.ts",
@@ -54,7 +54,7 @@ export const DISKS = guards({
     attempts: [seedsOf("disks-refuse", 10)],
   },
   "shared-trouble-shows-first": {
-    rule: "A master waits with that until it is known whose disks refuse too.",
+    rule: "A master whose disk refuses writes delays its handover until it knows whether other disks do too.",
     edits: [
       {
         file: "packages/core-quorum/src/mastership.ts",
@@ -66,7 +66,7 @@ export const DISKS = guards({
     attempts: [seedsOf("disks-refuse", 20)],
   },
   "no-lift-without-a-disk": {
-    rule: "A master that can write nothing down lifts its term over nobody's.",
+    rule: "A master whose disk refuses writes does not raise its term.",
     edits: [
       {
         file: "packages/core-quorum/src/mastership.ts",
@@ -77,7 +77,7 @@ export const DISKS = guards({
     attempts: [seedsOf("disk-refuses-a-higher-term", 30)],
   },
   "no-win-without-a-disk": {
-    rule: "A candidate whose disk has begun to refuse does not win.",
+    rule: "A candidate whose disk has begun to refuse writes does not win.",
     edits: [
       {
         file: "packages/core-quorum/src/election.ts",
@@ -88,10 +88,10 @@ export const DISKS = guards({
     breaks: "any",
     attempts: [seedsOf("disk-refuses-in-trouble", 60)],
     settled:
-      "Its vote and its voters' are on disks, so its term is its own. What it lacks is a view of that term, without which it could take nobody in or out until the next election.",
+      "All votes for it are on disk, so no other node can win its term. It would only be unable to store a view, and so to remove or readmit nodes, until the next election.",
   },
   "no-document-without-a-disk": {
-    rule: "Who can write nothing down counts no new configuration as stored.",
+    rule: "A node whose disk refuses writes reports no new config revision as stored.",
     edits: [
       {
         file: "packages/core-quorum/src/config-commit.ts",

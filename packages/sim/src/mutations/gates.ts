@@ -27,7 +27,7 @@ const TRUST_PERMIT_END: Edit = {
 /** Guards between a decision and the network: grants, the kernel's gate, the order of steps and the marker file. */
 export const GATES = guards({
   "permit-on-renewals": {
-    rule: "A command delayed by a freeze must not be able to open a gate †: permit and opening in one transaction.",
+    rule: "A renewal consumes its permit in the transaction that opens the gate, so that a delayed renewal fails.",
     edits: [
       { file: LEASE_GATE, find: "timeoutMs: Math.floor(permitUs / 1_000)", replace: "timeoutMs: 3_600_000" },
       { file: LEASE_GATE, find: "timeoutMs: Math.floor(spareUs / 1_000)", replace: "timeoutMs: 3_600_000" },
@@ -36,7 +36,7 @@ export const GATES = guards({
     attempts: [seedsOf("frozen-command", 15)],
   },
   "kept-permit-runs-out": {
-    rule: "A permit kept for the next renewal lives little longer than until then: its end bounds the lateness †.",
+    rule: "A permit that is prepared for the next renewal expires soon after that renewal is due.",
     edits: [
       { file: LEASE_GATE, find: "timeoutMs: Math.floor(spareUs / 1_000)", replace: "timeoutMs: 3_600_000" },
       TRUST_PERMIT_END,
@@ -44,7 +44,7 @@ export const GATES = guards({
     attempts: [seedsOf("frozen-command", 15)],
   },
   "permit-deducted": {
-    rule: "Lateness is bounded by the permit's end, already subtracted: r = lease end - end of the permit - two kernel ticks.",
+    rule: "A gate's timeout is the end of the lease minus the end of the permit and two kernel ticks.",
     edits: [
       {
         file: LEASE_GATE,
@@ -55,7 +55,7 @@ export const GATES = guards({
     attempts: [seedsOf("frozen-command", 20)],
   },
   "clock-read-after-the-permit": {
-    rule: "The clock is read after the acknowledgement of the permit, never before.",
+    rule: "The clock is read only after the kernel has acknowledged the permit.",
     edits: [
       {
         file: LEASE_GATE,
@@ -72,7 +72,7 @@ export const GATES = guards({
     attempts: [seedsOf("frozen-command", 60)],
   },
   "shut-overtakes-an-opening": {
-    rule: "A close refuses older generations: an opening under way when the gate is shut is void.",
+    rule: "A close cancels an opening of the gate that is in flight.",
     edits: [
       {
         file: LEASE_GATE,
@@ -92,10 +92,10 @@ export const GATES = guards({
     ],
     attempts: [seedsOf("hand-over-unheard", 30), seedsOf("hand-over-in-trouble", 30)],
     settled:
-      "A shut takes the permit away that a commit under way needs, the planner orders no opening while a shut is under way, and lateness is bounded by the permit (`permit-on-renewals`). With the permit left in the kernel too, 60 seeds broke nothing.",
+      "A close deletes the permit that the opening needs, no opening is ordered during a close, and the permit limits any delay (`permit-on-renewals`). Even with the permit left in the kernel, 60 seeds violated nothing.",
   },
   "close-is-sticky": {
-    rule: "A close is sticky, over a restart too, and refuses older generations.",
+    rule: "After a close, grants of that or an older generation open no gate, even after a restart.",
     edits: [
       {
         file: GRANT,
@@ -116,10 +116,10 @@ export const GATES = guards({
       IN_ORDER,
     ],
     attempts: [seedsOf("hand-over-in-trouble", 1500)],
-    note: "A second belt: on the local bus nothing older comes after a close, as one process's messages come in order. Removed together with that order; the order alone is not missed in these seeds.",
+    note: "The local bus keeps each process's messages in order, so no older grant follows a close. That order is removed too; no seed catches its removal alone.",
   },
   "stale-stamps-dropped": {
-    rule: "On the local bus every such message carries a stamp, and one older than T/5 is dropped.",
+    rule: "The failover-actuator drops a grant that is older than T/5.",
     edits: [
       {
         file: GRANT,
@@ -129,10 +129,10 @@ export const GATES = guards({
     ],
     attempts: [seedsOf("slow-orders-near-cut", 100)],
     settled:
-      "A second belt since returns are dated by what was really heard. A grant carries the end of its lease by the host's own clock, and an older one never takes the place of a newer: late, it opens nothing that is not still granted. 1,500 seeds broke nothing; before that change the tenth did.",
+      "A grant states the end of its lease on the host's own clock, and never replaces a newer one, so a late grant opens only what is still granted. Without the guard, 1,500 seeds violated nothing.",
   },
   "lease-ends-at-the-actuator": {
-    rule: "The gate is opened only with a lease that runs.",
+    rule: "The gate is opened only while the lease is valid.",
     edits: [
       { file: GRANT, find: "if (leaseEndUs <= nowUs) {", replace: "if (leaseEndUs < 0) {" },
       { file: PLAN_GATE, find: "if (leaseEndUs - nowUs <= renewal.minimumUs) return;", replace: "" },
@@ -156,7 +156,7 @@ export const GATES = guards({
     attempts: [seedsOf("clean-cut", 10), seedsOf("slow-orders-near-cut", 30)],
   },
   "gate-before-address": {
-    rule: "Gates close first: the address is not taken away behind an open gate.",
+    rule: "The gate is closed before the address is removed.",
     edits: [
       {
         file: PLAN_ADDRESS,
@@ -167,7 +167,7 @@ export const GATES = guards({
     attempts: [seedsOf("hand-over-in-trouble", 10)],
   },
   "shut-confirmed-by-reading-back": {
-    rule: "The actuator shuts the gates and confirms by reading the kernel back.",
+    rule: "The failover-actuator confirms a close only after it has read the gate back from the kernel.",
     edits: [
       {
         file: PLAN_GATE,
@@ -178,7 +178,7 @@ export const GATES = guards({
     attempts: [seedsOf("hand-over-in-trouble", 15)],
   },
   "clean-means-shut-and-gone": {
-    rule: "A node reports clean only with its gates shut and its addresses gone, both seen.",
+    rule: "A node reports that it is clean only after it has seen its gates closed and its addresses gone.",
     edits: [
       {
         file: REPORT,
@@ -188,10 +188,10 @@ export const GATES = guards({
     ],
     attempts: [seedsOf("out-and-back", 15)],
     settled:
-      "The evaluator asks for a shut gate itself before it calls itself clean, and the address's gate follows the master lease no matter who is in the view. For VMs the same rule is missed: `clean-before-the-return`.",
+      "The quorum-evaluator also requires a closed gate before it reports the node as clean, and the address's gate depends on the master lease, not on the view. `clean-before-the-return` covers the same rule for VMs.",
   },
   "lapse-shuts": {
-    rule: "If the lease has passed, shut at once.",
+    rule: "The gate is closed as soon as the lease has ended.",
     edits: [
       {
         file: PLAN_GATE,
@@ -205,10 +205,10 @@ export const GATES = guards({
     breaks: "any",
     attempts: [seedsOf("clean-cut", 10), seedsOf("hand-over-in-trouble", 10)],
     settled:
-      "The kernel shuts by itself at the end of the lease, and every opening was made for less than that. Shutting at once is for a grant taken back early; the hand-over guards (shut-before-release) try that one.",
+      "The kernel closes the gate by itself before the lease ends. An explicit close matters only when a grant is withdrawn early, which `shut-before-release` covers.",
   },
   "address-not-open-without-tables": {
-    rule: "If the table disappears, the node closes down as without a lease until it is back.",
+    rule: "While its nftables table is missing, a node gives up the address as if it had no lease.",
     edits: [
       {
         file: PLAN_ADDRESS,
@@ -223,10 +223,10 @@ export const GATES = guards({
     ],
     attempts: [seedsOf("mixed", 15)],
     settled:
-      "Without tables nothing holds an address back, so what the rule shortens is a known hole (protocol.md, 5): the simulator counts it and does not call it a violation. The lab tries it: `npm run chaos -- --only ruleset-flushed`.",
+      "Without the table no gate holds the address, so the rule only shortens a hole that protocol.md lists, which the simulator counts but does not report as a violation. `npm run chaos -- --only ruleset-flushed` tests it in the lab.",
   },
   "foreign-holder-keeps-the-address-away": {
-    rule: "A foreign answer to our probe means that the address isn't taken.",
+    rule: "A master does not add the address if another computer answers the probe for it.",
     edits: [
       {
         file: "packages/core-failover/src/apply.ts",
@@ -252,7 +252,7 @@ export const GATES = guards({
       "The simulator sees it only if the address is added long after a probe that had no link, which no generator is known to reach. `core-failover/test/failover.test.ts` fails without the guard.",
   },
   "marker-check": {
-    rule: "A marker of an older term counts as missing: a move, not a plain restart.",
+    rule: "A marker file of an older term counts as missing, so the service is treated as moved, not as restarted.",
     edits: [
       {
         file: PLAN_FILES,

@@ -5,7 +5,7 @@ const FAILURE_DETECTOR = "packages/core-membership/src/failure-detector.ts";
 /** Guards in membership: which datagrams it accepts, and which peers it declares failed. */
 export const HEARTBEATS = guards({
   "sockets-read-before-the-clock": {
-    rule: "A tick comes when everything that had arrived before it has been read: a thawed process takes nobody for silent.",
+    rule: "Membership reads all datagrams that have arrived before it checks its timeouts, so that no peer seems silent after a freeze.",
     edits: [
       {
         file: "packages/core-membership/src/loop.ts",
@@ -16,10 +16,10 @@ export const HEARTBEATS = guards({
     breaks: "any",
     attempts: [seedsOf("thawed-first", 10), seedsOf("thawed-master", 10), seedsOf("thawed-reads", 10)],
     settled:
-      "A thawed master that takes unread peers for silent removes them and takes them back: time, and no invariant. The loop's own test misses it.",
+      "Without it, a master that was frozen removes peers and readmits them, which costs time but violates no invariant. The loop's own test fails without the guard.",
   },
   "joined-means-both-ways": {
-    rule: "A peer is joined when heard in both directions.",
+    rule: "A peer counts as joined only if heartbeats pass in both directions.",
     edits: [
       {
         file: FAILURE_DETECTOR,
@@ -30,7 +30,7 @@ export const HEARTBEATS = guards({
     breaks: "liveness",
     attempts: [seedsOf("mixed", 15)],
     settled:
-      "Standing, voting and coming back ask for voter states that answer, which one direction does not give: a node that counts too many as joined asks in vain. Availability while a way is one-way.",
+      "Elections and readmission need answers, which a one-way link does not deliver. The rule affects only availability while a link is one-way.",
   },
   "whole-heartbeat-with-a-new-view": {
     rule: "Only a peer that has reported the sender's view gets a voter state without the view's members.",
@@ -53,7 +53,7 @@ export const HEARTBEATS = guards({
     attempts: [seedsOf("machines-lost-host", 15)],
   },
   lifeguard: {
-    rule: "When its own loop was late a node blames itself first and stretches its failure timeout.",
+    rule: "A node whose own loop was late stretches its failure timeout.",
     edits: [
       {
         file: "packages/core-membership/src/own-health.ts",
@@ -66,7 +66,7 @@ export const HEARTBEATS = guards({
     settled: "It prevents false alarms, and no invariant depends on it.",
   },
   "goodbye-only-when-leaving": {
-    rule: "A goodbye is said only when the node really goes, not when membership alone restarts.",
+    rule: "A node says goodbye only when it stops as a whole, and not when only its membership process restarts.",
     edits: [
       {
         file: "packages/core-membership/src/send.ts",
@@ -77,6 +77,6 @@ export const HEARTBEATS = guards({
     breaks: "liveness",
     attempts: [seedsOf("hand-over-in-trouble", 10)],
     settled:
-      "Said in haste it costs a removal and a return. The simulator's supervisors say it only when a node really leaves, so nothing tries it there; the lab kills each process alone.",
+      "A needless goodbye costs only a removal and a readmission. The simulated supervisors stop membership in order only when the whole node stops. The lab kills each process separately.",
   },
 });

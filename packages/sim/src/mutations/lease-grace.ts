@@ -25,7 +25,7 @@ export const LEASE_GRACE_GUARDS = guards({
     attempts: EDGE,
   },
   "grace-outlasts-a-change-of-votes": {
-    rule: "Nor from before the last change of votes, since the old quorum may have granted a later lease.",
+    rule: "The lease grace never counts from before the last change of votes, because the old quorum may have granted a later lease.",
     edits: edit(
       "packages/core-quorum/src/fencing.ts",
       "Math.max(state.electorate.sinceUs, leaseEndUs)",
@@ -69,7 +69,7 @@ export const LEASE_GRACE_GUARDS = guards({
     attempts: CHANGED,
   },
   "shorter-grace-awaits-lost-hosts": {
-    rule: "Nor before the lease grace of each fenced host has ended.",
+    rule: "The longer lease grace is forgotten only when the grace of each fenced host has ended.",
     edits: edit(
       CHANGES,
       "return hasGraceEnded(context, node, null) && !waitsUntil(context, settledUs);",
@@ -115,7 +115,7 @@ export const LEASE_GRACE_GUARDS = guards({
     attempts: UNNOTICED,
   },
   "restart-leaves-the-grace": {
-    rule: "Nor by a restarted failover-actuator that has no lease yet.",
+    rule: "A restarted failover-actuator that has no lease yet does not close the gates of VMs that run on.",
     edits: edit(`${VM}/agent/gate-outcomes.ts`, "storage && remainingUs > tokenUs", "false"),
     breaks: "liveness",
     attempts: UNNOTICED,
@@ -133,7 +133,7 @@ export const LEASE_GRACE_GUARDS = guards({
     attempts: [seedsOf("grace-flapping", 60)],
   },
   "no-long-quarantine-while-running-on": {
-    rule: "Its quarantine is not doubled meanwhile.",
+    rule: "A host's quarantine is not doubled while its VMs run on.",
     edits: edit(
       "packages/core-quorum/src/view.ts",
       "state.report?.runningOn?.includes(node) === true",

@@ -27,7 +27,7 @@ export type Attempt = {
 
 export type Mutation = {
   readonly name: string;
-  /** The rule as protocol.md or an ADR states it, with a dagger where that page has one. */
+  /** The rule that the guard enforces, as a sentence that can be read on its own. */
   readonly rule: string;
   readonly edits: readonly [Edit, ...Edit[]];
   /**

@@ -19,7 +19,7 @@ export const OWNER_GUARDS = guards({
     attempts: CASES,
   },
   "done-commands-are-remembered": {
-    rule: "† A record gets every command that it lacks, also those that another host has confirmed.",
+    rule: "A record gets every command that it lacks, including those that another host has confirmed.",
     edits: edit(DESIRED, "{ ...setEarlierBy, ...setBy }", "setBy"),
     attempts: CASES,
   },
@@ -63,12 +63,12 @@ export const OWNER_GUARDS = guards({
     attempts: CASES,
   },
   "orphan-is-gated": {
-    rule: "It does so only if the VM is released or gated.",
+    rule: "The master takes over the record of a removed host only if the VM is released or gated.",
     edits: edit(DESIRED, "base.released === null && isGated(base)", "base.released === null"),
     attempts: CASES,
   },
   "orphan-is-idle": {
-    rule: "It does so only if the VM is forgotten, or stopped and on shared storage.",
+    rule: "The master takes over the record of a removed host only if the VM is forgotten, or is stopped and on shared storage.",
     edits: edit(DESIRED, "writer.isMaster && isIdle", "writer.isMaster"),
     attempts: CASES,
   },
@@ -93,7 +93,7 @@ export const OWNER_GUARDS = guards({
     attempts: CASES,
   },
   "definition-unchanged-since-the-fetch": {
-    rule: "Nor is an entry applied if the host's own definition has changed meanwhile.",
+    rule: "An entry is not applied if the host's own definition has changed during the fetch.",
     edits: edit(OWNER, "this.#ownRecord(desired)?.definition !== ownDefinition", "false"),
     attempts: CASES,
   },
@@ -117,7 +117,7 @@ export const OWNER_GUARDS = guards({
     attempts: CASES,
   },
   "order-counts-no-command-yet": {
-    rule: "It says so also for a VM without an entry.",
+    rule: "An order says how many commands its record has even if the VM has no entry.",
     edits: edit(RECORD_BLOCKERS, "desired.term > 0 ?", "false ?"),
     attempts: CASES,
   },

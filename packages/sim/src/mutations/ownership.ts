@@ -17,7 +17,7 @@ export const OWNERSHIP_GUARDS = guards({
     attempts,
   },
   "forgetting-destroys-nothing": {
-    rule: "The order to drop an outdated record is no such order.",
+    rule: "An order to drop an outdated record does not make a domain a second instance.",
     edits: edit(UNMANAGED, "!order.forget", "true"),
     attempts,
   },
@@ -66,7 +66,7 @@ export const OWNERSHIP_GUARDS = guards({
     attempts,
   },
   "released-target-is-left-alone": {
-    rule: "Nor is its target a second instance.",
+    rule: "The target of a released VM's migration is not a second instance.",
     edits: edit(UNMANAGED, "!isPlaced && record?.handedBack !== undefined", "false"),
     attempts,
   },

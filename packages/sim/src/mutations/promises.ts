@@ -24,7 +24,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("halves", 5, { nodes: 4 })],
   },
   "promise-wait": {
-    rule: "A voter votes for nobody else while its promise runs.",
+    rule: "A voter votes for no other node while its promise lasts.",
     edits: [
       {
         file: PROMISE,
@@ -35,12 +35,12 @@ export const PROMISES = guards({
     attempts: [seedsOf("split-vote", 40)],
   },
   "promise-renewed": {
-    rule: "The promise runs from the last receipt of a new voter state of Y.",
+    rule: "Each new voter state from the node that a voter follows renews the voter's promise.",
     edits: [{ file: PROMISE, find: "    extendPromise(state, receivedAtUs);", replace: "    return;" }],
     attempts: [seedsOf("clean-cut", 5)],
   },
   "promise-from-vote": {
-    rule: "The promise runs from the later of the vote † and the last receipt.",
+    rule: "A promise counts from the vote, if that is later than the last voter state received.",
     edits: [
       {
         file: ELECTION,
@@ -51,7 +51,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("unheard-after-the-votes", 60)],
   },
   "promise-after-restart": {
-    rule: "After a restart in the same boot the promise runs anew from the restart †.",
+    rule: "After a restart within the same boot, a node's promise counts from that restart.",
     edits: [
       {
         file: STATE,
@@ -64,7 +64,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("deaf-voter-restarts", 10)],
   },
   "silence-after-reboot": {
-    rule: "After a changed boot id the node is silent for T(1 + rho).",
+    rule: "After a reboot, a node neither votes nor grants for T(1 + rho).",
     edits: [
       {
         file: STATE,
@@ -82,7 +82,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("deaf-voter-reboots", 10)],
   },
   "reboot-ends-mastership": {
-    rule: "After a changed boot id the node is master of no earlier term.",
+    rule: "A node that has rebooted does not resume an earlier mastership.",
     edits: [
       {
         file: STATE,
@@ -94,7 +94,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("reboot-near-cut", 10)],
   },
   "promise-to-itself": {
-    rule: "Y's promise to itself ends with its lease and its shut gate.",
+    rule: "A former master votes for no other node until its lease has ended or its gate is closed.",
     edits: [
       {
         file: PROMISE,
@@ -105,7 +105,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("votes-too-soon", 20)],
   },
   "drift-margin-lease": {
-    rule: "A lease lasts T(1 - rho), a promise T(1 + rho).",
+    rule: "A lease lasts T(1 - rho) and a promise T(1 + rho), to allow for clock drift.",
     edits: [
       { file: TIMING, find: "Math.floor(tokenUs * (1 - CLOCK_RATE_ERROR))", replace: "tokenUs" },
       { file: TIMING, find: "Math.ceil(tokenUs * (1 + CLOCK_RATE_ERROR))", replace: "tokenUs" },
@@ -113,7 +113,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("clean-cut", 15, { tokenMs: 10_000 })],
   },
   "lease-from-echoed-time": {
-    rule: "The lease counts from the echoed time.",
+    rule: "A lease counts from the time at which the acknowledged voter state was sent.",
     edits: [
       {
         file: LEASE,
@@ -124,12 +124,12 @@ export const PROMISES = guards({
     attempts: [seedsOf("clean-cut", 5)],
   },
   "echo-of-this-boot": {
-    rule: "A voter state is named by boot id and time †: an echo of another boot id is void.",
+    rule: "An echo counts only if it names a voter state of the current boot.",
     edits: [{ file: LEASE, find: "name.bootId === state.bootId && ", replace: "" }],
     attempts: [seedsOf("replays", 15)],
   },
   "repeated-ballot-not-heard": {
-    rule: "A repeated or cached voter state is not heard, acks nothing, renews nothing †.",
+    rule: "A repeated or cached voter state is no sign of life, and acknowledges and renews nothing.",
     edits: [
       { file: STEP, find: "if (voterState.name.atUs <= known.atUs) return false;", replace: "" },
       {
@@ -145,10 +145,10 @@ export const PROMISES = guards({
     ],
     breaks: "any",
     attempts: [seedsOf("replays", 15), seedsOf("mixed", 15)],
-    note: "Three belts, removed together: the replay window of the heartbeats, membership's newest voter state, the evaluator's.",
+    note: "Three checks are removed together: the replay window of the heartbeats, and the checks for a newer voter state in membership and in the quorum-evaluator.",
   },
   "retired-boot-not-heard": {
-    rule: "A late voter state of a boot that is over is not heard †.",
+    rule: "A late voter state from a node's earlier boot is ignored.",
     edits: [
       {
         file: STEP,
@@ -162,24 +162,24 @@ export const PROMISES = guards({
         replace: "",
       },
     ],
-    note: "Two belts, removed together: membership refuses an incarnation that is over, the evaluator a boot that is.",
+    note: "Two checks are removed together: membership refuses an earlier incarnation, and the quorum-evaluator an earlier boot.",
     breaks: "any",
     attempts: [seedsOf("replays", 30)],
   },
   "stale-local-message-dropped": {
-    rule: "On the local bus every such message carries a stamp, and one older than T/5 is dropped.",
+    rule: "The quorum-evaluator drops a voter state that has waited on the local bus for more than T/5.",
     edits: [{ file: STEP, find: " || nowUs - receivedAtUs > timing.staleUs", replace: "" }],
     attempts: [seedsOf("slow-orders-near-cut", 20), seedsOf("half-heard", 10)],
     settled:
-      "The instant of receipt travels with the voter state, so promises, grants and reports count from it however late the process reads; the service's loop drops old messages before the core does. Kept as a second belt.",
+      "A voter state carries its time of receipt, and promises, grants and reports count from that time, however late it is read. The service's loop also drops old messages before the core sees them.",
   },
   "acks-of-followers-only": {
-    rule: "The master lease counts voters of the same term that follow X.",
+    rule: "Only voters that follow the master in its term count towards the master lease.",
     edits: [{ file: LEASE, find: "if (follows && !tooOld", replace: "if (!tooOld" }],
     attempts: [seedsOf("split-vote", 10), seedsOf("mixed", 40)],
   },
   "persist-before-send": {
-    rule: "Persist, then send, then act (INV-6).",
+    rule: "A node stores its state before it sends it or acts on it (INV-6).",
     edits: [
       {
         file: "packages/core-quorum/src/loop.ts",
@@ -191,7 +191,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("split-vote", 5)],
   },
   "vote-persisted": {
-    rule: "A vote once sent survives a crash of the process that made it (INV-6).",
+    rule: "A vote that was sent survives a crash of the process that cast it (INV-6).",
     edits: [
       {
         file: STATE,
@@ -207,7 +207,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("unheard-after-the-votes", 20)],
   },
   "lapsed-mastership-is-over": {
-    rule: "A mastership whose lease has lapsed for T is over; only a higher term brings it back †.",
+    rule: "A mastership ends when its lease has been expired for T. The node then needs a higher term to be master again.",
     edits: [
       {
         file: MASTERSHIP,
@@ -219,7 +219,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("clean-cut", 10), seedsOf("mixed", 30)],
   },
   "released-mastership-is-over": {
-    rule: "A mastership that was released is over, persisted †.",
+    rule: "A node stores that it has released its mastership, and never resumes it.",
     edits: [
       {
         file: MASTERSHIP,
@@ -232,7 +232,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("hand-over-in-trouble", 10)],
   },
   "restarted-master-listens": {
-    rule: "A restarted master goes on only when a quorum shows that its lease has not lapsed for T (ADR 3).",
+    rule: "A restarted master continues only if a quorum shows that its lease has not been expired for T (ADR 3).",
     edits: [
       {
         file: MASTERSHIP,
@@ -243,7 +243,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("sleeping-master", 10)],
   },
   "release-waits-for-the-lease": {
-    rule: "A voter state says released only when the lease is over and the gate shut.",
+    rule: "A node announces the release of its term only when its lease has ended or its gate is closed.",
     edits: [
       {
         file: OUTGOING,
@@ -254,7 +254,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("master-forgets", 20)],
   },
   "shut-before-release": {
-    rule: "Hand-over: the gates are confirmed shut by reading the kernel back before the term is released.",
+    rule: "In a handover, the master releases its term only after the kernel has confirmed that the gate is closed.",
     edits: [
       {
         file: MASTERSHIP,
@@ -265,7 +265,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("hand-over-unheard", 10)],
   },
   "shut-of-this-generation": {
-    rule: "The confirmation that counts is the one of this close: (term, generation).",
+    rule: "The confirmation of a close counts only if it has the term and generation of that close.",
     edits: [
       {
         file: MASTERSHIP,
@@ -276,7 +276,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("hand-over-unheard", 20)],
   },
   "unconfirmed-shut-waits": {
-    rule: "A close that is not confirmed: the lease is waited out.",
+    rule: "If a close is not confirmed, the master waits until its lease has ended.",
     edits: [
       {
         file: MASTERSHIP,
@@ -287,7 +287,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("hand-over-unheard", 10)],
   },
   "closing-renews-nothing": {
-    rule: "While it closes, a master's lease is not renewed.",
+    rule: "A master's lease is not renewed while it closes its gate.",
     edits: [
       {
         file: LEASE,
@@ -298,10 +298,10 @@ export const PROMISES = guards({
     breaks: "any",
     attempts: [seedsOf("hand-over-in-trouble", 15)],
     settled:
-      "While it closes a node gives no master lease to its actuator whatever the acknowledgements say; renewed, only the fallback of an unconfirmed shut would never end, with an actuator dead for good.",
+      "A closing master gives its failover-actuator no master lease in any case. Renewals would only prolong the wait for an unconfirmed close, which matters only if the failover-actuator never returns.",
   },
   "candidate-gives-up": {
-    rule: "A candidate that hasn't won in 3 heartbeats releases its term.",
+    rule: "A candidate that has not won within three heartbeats releases its term.",
     edits: [
       {
         file: ELECTION,
@@ -312,10 +312,10 @@ export const PROMISES = guards({
     breaks: "any",
     attempts: [seedsOf("split-vote", 15)],
     settled:
-      "A voter takes every higher term, and a candidate that hears a master gives way, so an election goes on over one that does not give up: what it saves is time. Pre-vote lets hardly two stand at once.",
+      "It only saves time. Voters accept any higher term, and a candidate that hears a master follows it, so an election succeeds anyway. The pre-vote also makes two candidates rare.",
   },
   "rank-is-a-delay": {
-    rule: "Rank is a delay of one heartbeat per rank among those able, never a condition †.",
+    rule: "A lower rank delays a candidacy by one heartbeat for each eligible node ahead, but never prevents it.",
     edits: [
       {
         file: ELECTION,
@@ -327,7 +327,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("cold-start", 5)],
   },
   "members-stand-first": {
-    rule: "Members of the newest view stand before removed ones †.",
+    rule: "Members of the newest view become candidates before removed nodes do.",
     edits: [
       {
         file: ELECTION,
@@ -339,7 +339,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("removed-one-waits", 15)],
   },
   "master-lifts-its-term": {
-    rule: "A master that hears a higher term from a joined node lifts its own above it.",
+    rule: "A master that hears a higher term from a joined node raises its own term above that.",
     edits: [
       {
         file: MASTERSHIP,
@@ -351,7 +351,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("higher-term", 10)],
   },
   "promise-is-to-the-node": {
-    rule: "While a promise runs, higher terms from others are ignored; its holder's own higher term is followed at once.",
+    rule: "A promise does not keep a voter from following the same node into a higher term.",
     edits: [
       {
         file: PROMISE,

@@ -3,7 +3,7 @@ import { guards, seedsOf } from "./mutation.ts";
 /** Guards that decide which host is better connected to the network of the cluster address. */
 export const REACH = guards({
   "role-goes-where-it-is-reached": {
-    rule: "A master that others don't reach on the network of the address hands over to one that they do.",
+    rule: "A master that other hosts cannot reach on the network of the address hands over to a host that they can reach.",
     edits: [
       {
         file: "packages/core-quorum/src/election.ts",
@@ -15,7 +15,7 @@ export const REACH = guards({
     attempts: [seedsOf("address-port-silent", 12)],
   },
   "parting-lasts-first": {
-    rule: "Hosts that seem apart on a network have to be so for 0.3 T: where the whole switch is gone the role stays.",
+    rule: "Hosts count as separated on a network only after 0.3 T, so that the failure of the whole switch causes no handover.",
     edits: [
       {
         file: "packages/core-membership/src/reach.ts",

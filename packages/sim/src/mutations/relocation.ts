@@ -7,7 +7,7 @@ const RECOGNISE = "packages/core-vm/src/master/recognise.ts";
 /** Guards that keep a VM on its host when a relocation would do harm. */
 export const STAYING = guards({
   "storage-has-its-time": {
-    rule: "A VM whose storage is gone on its host keeps its memory for `storage_patience`.",
+    rule: "A VM whose host has lost its storage keeps its memory for `storage_patience`.",
     edits: [
       {
         file: REPORT,
@@ -19,7 +19,7 @@ export const STAYING = guards({
     attempts: [seedsOf("machines-storage-away", 30)],
   },
   "announced-absence-is-waited-for": {
-    rule: "A VM that was left running on a host whose node comes back in a moment is started nowhere else meanwhile.",
+    rule: "A VM that was left running while its node restarts is not started elsewhere meanwhile.",
     edits: [
       {
         file: "packages/core-vm/src/master/wait-reasons.ts",
@@ -60,7 +60,7 @@ export const STAYING = guards({
     attempts: [seedsOf("stall-readmission", 20)],
   },
   "rebooted-host-is-not-awaited": {
-    rule: "Nobody waits for a host that has rebooted.",
+    rule: "The VMs of a host that has rebooted do not wait for `relocate_after`.",
     edits: [
       {
         file: RELOCATE_AFTER,
@@ -96,7 +96,7 @@ export const STAYING = guards({
     attempts: [seedsOf("machines-blip", 40, { nodes: 5 })],
   },
   "removed-by-this-master": {
-    rule: "The copy of a host that an earlier master removed is not trusted while another host is silent.",
+    rule: "An instance on a host that an earlier master removed is not trusted while another host is silent.",
     edits: [
       {
         file: RECOGNISE,
@@ -107,7 +107,7 @@ export const STAYING = guards({
     attempts: [seedsOf("machines-overtaken", 40)],
   },
   "what-cannot-move-stays": {
-    rule: "What could not be live-migrated in time is not shut down when its host's node comes back in a moment.",
+    rule: "A VM that could not be live-migrated in time is not shut down if its node only restarts.",
     edits: [
       {
         file: "packages/core-vm/src/agent/host-stop.ts",
@@ -119,7 +119,7 @@ export const STAYING = guards({
     attempts: [seedsOf("machines-new-image", 40)],
   },
   "served-is-not-stranded": {
-    rule: "A VM that the storage still serves is left alone, though that refuses new connections.",
+    rule: "A VM that its storage still serves is left alone, even if the storage refuses new connections.",
     edits: [
       {
         file: REPORT,
@@ -143,7 +143,7 @@ export const STAYING = guards({
     attempts: [seedsOf("ring-zero-witness", 10)],
   },
   "back-for-all-is-no-reason": {
-    rule: "A VM is ended for its storage only when another host has reached that for as long as hosts take to notice.",
+    rule: "A VM is destroyed for its lost storage only if another host has reached that storage for as long as it takes to notice an outage.",
     edits: [
       {
         file: "packages/core-vm/src/master/stranded.ts",

@@ -138,7 +138,7 @@ export const REPLICATION_GUARDS = guards({
     attempts: [seedsOf("replicated-disks", 3000)],
   },
   "new-commit-before-the-mark": {
-    rule: "That commit is a new one, even if the record already lists only this copy.",
+    rule: "A copy needs a new commit before it is marked as alone, even if the record already lists only this copy.",
     edits: [
       ...edit(PLAN, "if (facts.aloneIn === record.epoch) return", "if (isOnlyCurrent(record, own)) return"),
       ...edit(PLAN, "import { copyOn, ", "import { copyOn, isOnlyCurrent, "),

@@ -61,7 +61,7 @@ export const TOOL_START_GUARDS = guards({
     settled: "No seed is known to reach it. `core-vm/test/libvirt-tools.test.ts` fails without the guard.",
   },
   "new-save-is-restored": {
-    rule: "The end of an instance lifts that refusal.",
+    rule: "A managed save can be restored again once a later instance of the VM has ended.",
     edits: edit(`${CORE}/agent/observe.ts`, "facts.record?.mayHaveBooted === true &&", "false &&"),
     attempts,
   },

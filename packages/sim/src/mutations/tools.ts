@@ -108,7 +108,7 @@ export const TOOL_GUARDS = guards({
     attempts: EDITS,
   },
   "unread-definition-has-no-serial": {
-    rule: "So is an edit of a definition that was written before the records were read.",
+    rule: "An edit is refused if its baseline was written before the records were read.",
     edits: edit(NEXT, "isOfUnknownAge ? 0 : serial", "serial"),
     attempts: [defaultSeed(5_200_526)],
   },

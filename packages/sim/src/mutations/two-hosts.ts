@@ -7,7 +7,7 @@ const STATE = "packages/core-quorum/src/state.ts";
 /** Guards that prevent split brain between two hosts without a third vote (ADR 42). */
 export const TWO_HOSTS_GUARDS = guards({
   "alone-only-when-proved-off": {
-    rule: "Of two hosts one decides alone only when the other one is proved off.",
+    rule: "One of two hosts decides alone only when the other is proved to be off.",
     edits: [
       {
         file: PROVE_OFF,
@@ -19,7 +19,7 @@ export const TWO_HOSTS_GUARDS = guards({
     attempts: [seedsOf("two-hosts-apart", 20, { nodes: 2 })],
   },
   "stopped-host-keeps-its-lease": {
-    rule: "Of two hosts the one that said goodbye is fenced a token later: as master it had its lease without a grant.",
+    rule: "Of two hosts, one that has said goodbye is fenced only a token later, because as master it had a lease without a grant.",
     edits: [{ file: TWO_HOSTS, find: "state.otherStoppedAtUs = nowUs;", replace: "" }],
     attempts: [seedsOf("two-hosts-short-reign", 150, { nodes: 2 })],
   },
@@ -35,7 +35,7 @@ export const TWO_HOSTS_GUARDS = guards({
     attempts: [seedsOf("two-hosts-boot-alone", 40, { nodes: 2 })],
   },
   "met-with-all-that-was-decided": {
-    rule: "Two hosts have met when neither lacks what the other one decided alone.",
+    rule: "Two hosts count as having met only when each has everything that the other decided alone.",
     edits: [
       {
         file: TWO_HOSTS,
@@ -49,7 +49,7 @@ export const TWO_HOSTS_GUARDS = guards({
     attempts: [seedsOf("two-hosts-short-meeting", 60, { nodes: 2 })],
   },
   "proof-after-the-last-sign-of-life": {
-    rule: "A power device's word counts when it was asked for after the last sign of life.",
+    rule: "A power device's answer counts only if it was requested after the host's last sign of life.",
     edits: [
       {
         file: TWO_HOSTS,
@@ -60,7 +60,7 @@ export const TWO_HOSTS_GUARDS = guards({
     attempts: [seedsOf("two-hosts-late-word", 60, { nodes: 2 })],
   },
   "one-has-the-head-start": {
-    rule: "Of two hosts that could switch each other off the master goes first.",
+    rule: "When two hosts could switch each other off, the one with the higher rank acts first.",
     edits: [
       {
         file: PROVE_OFF,

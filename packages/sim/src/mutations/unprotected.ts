@@ -17,7 +17,7 @@ export const UNPROTECTED = guards({
     attempts: UNHEARD,
   },
   "marked-before-open": {
-    rule: "A VM's gates lose their end only when every host has stored its mark.",
+    rule: "A VM's gates become endless only when every host has stored its mark.",
     edits: [
       {
         file: `${VM}/master/unprotected-marks.ts`,
@@ -28,7 +28,7 @@ export const UNPROTECTED = guards({
     attempts: UNHEARD,
   },
   "marks-count": {
-    rule: "A master goes by the hosts' marks where it has not heard the VM's own record.",
+    rule: "A master that has not received a VM's own record relies on the hosts' marks.",
     edits: [{ file: `${VM}/cluster/marks.ts`, find: "of report.marks ?? [])", replace: "of [])" }],
     attempts: UNHEARD,
   },
@@ -44,7 +44,7 @@ export const UNPROTECTED = guards({
     attempts: UNHEARD,
   },
   "settled-before-protected": {
-    rule: "Nor before what passed until they were shut has reached the storage.",
+    rule: "A VM counts as protected again only when the writes that passed its gate have reached the storage.",
     edits: [
       { file: `${VM}/agent/protection.ts`, find: "context.nowUs < settledUs", replace: "context.nowUs < 0" },
     ],

@@ -25,7 +25,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("half-heard", 10)],
   },
   "grants-of-a-view-are-by-boot": {
-    rule: "A changed boot id counts as removed and returned.",
+    rule: "A node with a new boot id is removed from the view, and must be readmitted.",
     edits: [
       {
         file: LEASE,
@@ -46,7 +46,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("boots-together", 10)],
   },
   "view-persisted": {
-    rule: "Voters adopt only higher views, persist, then report; numbers continue from the persisted one.",
+    rule: "A voter stores a view before it reports it, and still has it after a restart.",
     edits: [
       {
         file: STATE,
@@ -62,7 +62,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("view-forgotten", 15)],
   },
   "adopt-only-higher-views": {
-    rule: "Voters adopt only higher (term, number); a view has one content for ever †.",
+    rule: "A voter adopts a view only if its term and number are higher than those of its current view.",
     edits: [
       { file: VIEW, find: "if (compareViews(view, durable.view) <= 0) return null;", replace: "" },
       { file: STEP, find: "if (voterState.name.atUs <= known.atUs) return false;", replace: "" },
@@ -78,10 +78,10 @@ export const VIEWS = guards({
       },
     ],
     attempts: [seedsOf("replays", 15), seedsOf("mixed", 15)],
-    note: "Alone it is a second belt: an older view comes only in an older voter state, which is not heard. Removed together with that.",
+    note: "An older view arrives only in an older voter state, so the checks that ignore those are removed too.",
   },
   "numbers-from-the-persisted-view": {
-    rule: "Numbers continue from the persisted one; a view (term, number) has one content for ever †.",
+    rule: "A restarted master continues from its stored view number, so that no two views have the same term and number.",
     edits: [
       { file: VIEW, find: "if (durable.view.term === durable.term) return null;", replace: "" },
       {
@@ -94,7 +94,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("master-restarts-cut", 10)],
   },
   "newest-view-from-the-quorum": {
-    rule: "The winner first publishes the newest view in its quorum's votes, removing nobody.",
+    rule: "A new master's first view has the members of the newest view among its voters.",
     edits: [
       {
         file: VIEW,
@@ -105,7 +105,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("machines-heir", 20)],
   },
   "views-only-with-a-lease": {
-    rule: "Later views, and verdicts on who is fenced, only while the master lease is valid: a thawed master must not remove everybody.",
+    rule: "A master changes the view and declares nodes fenced only while its lease is valid.",
     edits: [
       {
         file: VIEW,
@@ -117,10 +117,10 @@ export const VIEWS = guards({
     breaks: "any",
     attempts: [seedsOf("thawed-first", 10)],
     settled:
-      "A view is adopted only by who still follows that master, whose rights it could have taken with a lease as well; who was removed by mistake is back as soon as both speak, having been joined all along. Verdicts count only beside a running lease: the code that acts on them looks (relocator, checker). Availability; `drained-queue-before-removing` is the part that is missed.",
+      "It protects only availability. Only the master's followers adopt its view, and a node that was removed by mistake is readmitted at once. The code that acts on a fence checks the lease itself. `drained-queue-before-removing` covers the part that a seed can catch.",
   },
   "drained-queue-before-removing": {
-    rule: "Later views only while the input queue is drained: a thawed master must not remove everybody.",
+    rule: "A master that was frozen reads its queued input before it removes any node for being silent.",
     edits: [
       {
         file: VIEW,
@@ -132,7 +132,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("thawed-reads", 10)],
   },
   "fence-waits-for-the-last-lease": {
-    rule: "fence(X) = last grant + T(1 + 2 rho).",
+    rule: "A removed node counts as fenced only T(1 + 2 rho) after its last grant.",
     edits: [
       {
         file: FENCING,
@@ -148,7 +148,7 @@ export const VIEWS = guards({
     attempts: [defaultSeed(780_039)],
   },
   "drift-margin-fence": {
-    rule: "fence(X) = last grant + T(1 + 2 rho), a lease T(1 - rho).",
+    rule: "A fence waits T(1 + 2 rho) and a lease lasts T(1 - rho), to allow for clock drift.",
     edits: [
       { file: TIMING, find: "Math.ceil(tokenUs * (1 + 2 * CLOCK_RATE_ERROR))", replace: "tokenUs" },
       { file: TIMING, find: "Math.floor(tokenUs * (1 - CLOCK_RATE_ERROR))", replace: "tokenUs" },
@@ -156,7 +156,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("half-heard", 300, { tokenMs: 10_000 })],
   },
   "fence-is-max-over-adopters": {
-    rule: "fence(X) = max over the adopters of this view, a quorum.",
+    rule: "A fence counts from the latest grant that any voter of the quorum reports.",
     edits: [
       {
         file: FENCING,
@@ -167,7 +167,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("half-heard", 15)],
   },
   "fence-counts-a-quorum": {
-    rule: "The adopters whose reports count are a quorum.",
+    rule: "A fence needs the reports of a quorum that has adopted the view.",
     edits: [
       {
         file: FENCING,
@@ -178,7 +178,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("half-heard", 15)],
   },
   "fence-reports-of-this-view": {
-    rule: "Reports count from voter states whose adopted view is this one.",
+    rule: "A voter's report of its last grant counts only if the voter has adopted the current view.",
     edits: [
       {
         file: FENCING,
@@ -195,7 +195,7 @@ export const VIEWS = guards({
     note: "A short voter state has no echo of a node in its own view, so that is removed too.",
   },
   "forgotten-grants-count-from-the-restart": {
-    rule: "A voter that forgot its last grant reports 0, counting up from the restart.",
+    rule: "A restarted voter assumes that it gave its last grant at the time of the restart.",
     edits: [
       {
         file: OUTGOING,
@@ -211,7 +211,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("grant-forgotten", 10)],
   },
   "own-report-of-this-term": {
-    rule: 'X\'s own report "out, gates shut" counts under this term and view.',
+    rule: "A removed node's report that its gates are closed counts only for the current term and view.",
     edits: [
       {
         file: FENCING,
@@ -222,7 +222,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("out-with-open-gates", 15)],
   },
   "out-persisted": {
-    rule: "The removed node persists out when it learns it.",
+    rule: "A node stores that it was removed from the view.",
     edits: [
       {
         file: STATE,
@@ -255,7 +255,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("half-heard", 10), seedsOf("out-and-back", 10)],
   },
   "return-after-adopting-the-removal": {
-    rule: "It comes back only after it has adopted the removal, and reported so under this term †.",
+    rule: "A node is readmitted only after it has adopted its removal, and has reported that in the current term.",
     edits: [
       {
         file: VIEW,
@@ -274,7 +274,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("out-and-back", 15), seedsOf("mixed", 15)],
   },
   "return-reported-clean": {
-    rule: "It comes back only after it has reported itself out and clean †.",
+    rule: "A node is readmitted only after it has reported that it is out of the view and clean.",
     edits: [
       {
         file: VIEW,
@@ -297,7 +297,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("out-and-back", 15)],
   },
   "return-after-joined-for-a-token": {
-    rule: "It comes back only when joined both ways for T, doubling when it flaps †.",
+    rule: "A node is readmitted only after it has been reachable in both directions for T, or longer if it keeps failing.",
     edits: [
       {
         file: VIEW,
@@ -309,7 +309,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("out-and-back", 10)],
   },
   "one-way-node-removed": {
-    rule: "A node which is one-way to the master is removed.",
+    rule: "A node that is connected to the master in only one direction is removed from the view.",
     edits: [
       {
         file: VIEW,
@@ -320,10 +320,10 @@ export const VIEWS = guards({
     breaks: "liveness",
     attempts: [seedsOf("half-heard", 10)],
     settled:
-      "A node that does not hear its master but hears a quorum keeps a lease by their grants and does no harm; the rule gives its VMs to hosts that can receive orders. Liveness is judged when every way is open again.",
+      "A node that hears a quorum but not the master keeps its lease and does no harm. The rule only moves its VMs to hosts that can receive orders, and the simulator checks liveness after all links are restored.",
   },
   amnesia: {
-    rule: "A voter with missing state has no vote, no grant and no place in any quorum until it is re-admitted †.",
+    rule: "A node that has lost its stored state neither votes nor grants, and counts in no quorum, until it is readmitted.",
     edits: [
       {
         file: STATE,
@@ -334,7 +334,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("forgetful-heirs", 20)],
   },
   "amnesia-re-admitted-by-a-new-commit": {
-    rule: "Who lost its state is silent for T(1 + rho), and re-admitted by a configuration committed without it, after the loss † (ADR 5).",
+    rule: "An amnesic node waits for T(1 + rho), and votes again only after a later config revision was committed without it (ADR 5).",
     edits: [
       {
         file: "packages/core-quorum/src/amnesia.ts",

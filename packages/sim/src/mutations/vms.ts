@@ -33,7 +33,7 @@ export const STRAYS_COME_BACK = {
 /** Guards for VMs: where one may start, what its gates pass, and which master's orders count. */
 export const VM_GUARDS = guards({
   "every-other-node-answered-or-fenced": {
-    rule: "A VM is started only when every other node has answered under this term that it has no instance, or is fenced † (INV-4).",
+    rule: "A VM is started only when every other host is fenced, or has answered in this term that it has no instance (INV-4).",
     edits: [
       {
         file: SURVEY,
@@ -45,7 +45,7 @@ export const VM_GUARDS = guards({
     attempts: RUNS,
   },
   "silence-is-no-refusal": {
-    rule: "A VM is given to another node only after the owner refused, confirmed the stop, or is fenced; a timeout is none of these †.",
+    rule: "A VM is given to another host only after its owner has refused it, has confirmed its stop, or is fenced. A timeout is not enough.",
     edits: [
       {
         file: RECOGNISE,
@@ -64,7 +64,7 @@ export const VM_GUARDS = guards({
     attempts: RUNS,
   },
   "statements-on-their-way-count": {
-    rule: "A statement on its way counts as carried out, until the host has taken its withdrawal (INV-4).",
+    rule: "An order that was sent counts as carried out until the host has accepted its withdrawal (INV-4).",
     edits: [
       {
         file: SURVEY,
@@ -75,7 +75,7 @@ export const VM_GUARDS = guards({
     attempts: [seedsOf("machines-unheard-withdrawal", 10)],
   },
   "answers-under-this-term": {
-    rule: "Only what a host answered under this term counts (INV-4).",
+    rule: "Only a host's answer in the current term counts (INV-4).",
     edits: [
       {
         file: SURVEY,
@@ -87,7 +87,7 @@ export const VM_GUARDS = guards({
     attempts: [...RUNS, seedsOf("machines-restart-near-cut", 100)],
   },
   "order-is-not-older": {
-    rule: "Orders carry (term, view number, placement number); older than what the node has adopted: refused.",
+    rule: "A host refuses an assignment whose term, view or number is older than what it has adopted.",
     edits: [
       {
         file: HOST,
@@ -113,7 +113,7 @@ export const VM_GUARDS = guards({
     attempts: [seedsOf("machines-late-orders", 30)],
   },
   "order-for-this-life": {
-    rule: "A statement for an earlier life of the process is refused.",
+    rule: "A host refuses an assignment that was sent to an earlier incarnation of its failover-actuator.",
     edits: [
       {
         file: HOST,
@@ -123,10 +123,10 @@ export const VM_GUARDS = guards({
     ],
     attempts: RUNS,
     settled:
-      "What was sent to a host counts as given until the host has adopted a later number, in whichever life (`statements-on-their-way-count`), and statements of one master reach one host in order. Kept as a second belt: it makes an order's effect on a restarted process easy to reason about.",
+      "An order counts as given until any incarnation has adopted a later assignment (`statements-on-their-way-count`), and a master's assignments reach a host in order. The check only makes restarts easier to reason about.",
   },
   "per-vm-gate-lease": {
-    rule: "VM gates are per VM and open on lease and placement under this term: the lease.",
+    rule: "A VM's gates are renewed only while its host has a lease.",
     edits: [
       {
         file: "packages/core-vm/src/agent/state.ts",
@@ -138,7 +138,7 @@ export const VM_GUARDS = guards({
     attempts: RUNS,
   },
   "per-vm-gate-placement": {
-    rule: "VM gates are per VM and open on lease and placement under this term: the placement.",
+    rule: "A VM's gates open only under a placement that the master has confirmed in this term.",
     edits: [
       {
         file: GATES,
@@ -152,7 +152,7 @@ export const VM_GUARDS = guards({
     attempts: RUNS,
   },
   "nothing-without-a-word": {
-    rule: "A returning node runs, resumes or ungates nothing until it has learnt the current term and placements (INV-7).",
+    rule: "A returning host starts no VM, resumes none and opens no gate until it has learnt the current term and placements (INV-7).",
     edits: [
       {
         file: GATES,
@@ -180,7 +180,7 @@ export const VM_GUARDS = guards({
     attempts: [seedsOf("machines-mixed", 40)],
   },
   "reset-of-storage-sockets": {
-    rule: "A shut storage gate resets TCP: bytes queued before the lease ended must never arrive later.",
+    rule: "A VM's storage connections are reset behind the closed gate, so that queued writes never arrive later.",
     edits: [
       {
         file: RETIRE,
@@ -191,7 +191,7 @@ export const VM_GUARDS = guards({
     attempts: [seedsOf("machines-away-and-back", 20)],
   },
   "storage-settle": {
-    rule: "A start waits storage_settle after the fence: what is already in the network or the array.",
+    rule: "A start waits for `storage_settle` after the fence, so that writes in the network or the array arrive first.",
     edits: [
       {
         file: SURVEY,
@@ -207,7 +207,7 @@ export const VM_GUARDS = guards({
     attempts: RUNS,
   },
   "paused-may-have-run": {
-    rule: "Connections that were reset while a VM was paused are reset again when it has ended: anybody can have resumed it meanwhile.",
+    rule: "Connections that were reset while a VM was paused are reset again after its end, because another program may have resumed it meanwhile.",
     edits: [
       {
         file: OBSERVE,
@@ -220,11 +220,11 @@ export const VM_GUARDS = guards({
         replace: "!facts.destroyed) facts.hasLeftovers = false;",
       },
     ],
-    note: "The reset that follows the end of every instance stands behind this rule, so both are removed.",
+    note: "The reset after the end of every instance also enforces this rule, so both are removed.",
     attempts: [seedsOf("machines-paused", 40)],
   },
   "one-start-per-placement": {
-    rule: "A placement is one start: what was released under it is not started again.",
+    rule: "A VM is not started again under a placement that its host has released.",
     edits: [
       {
         file: INSTANCES,
@@ -239,10 +239,10 @@ export const VM_GUARDS = guards({
     ],
     attempts: RUNS,
     settled:
-      "The record, the gate and what this life remembers of its one start each forbid it; and a start of a released placement would have to come between the owner's word and the master's next statement, a few milliseconds, on a host that the master hears and that does not hear it. Belts, kept: they are what `holdsNone` relies on when it takes the record's word.",
+      "The record, the gate and the incarnation's memory of the start each prevent it. The start would also have to fall into the few milliseconds between the owner's report and the master's next assignment. `holdsNone` relies on these checks when it trusts the record.",
   },
   "clean-before-the-return": {
-    rule: "It comes back only after it has destroyed every instance that the present placement does not give it †.",
+    rule: "A host is readmitted only after it has destroyed every instance that the current placements do not give it.",
     edits: [
       {
         file: REPORT,
@@ -259,12 +259,12 @@ export const VM_GUARDS = guards({
     attempts: [seedsOf("machines-away-and-back", 200), seedsOf("machines-mixed", 100)],
   },
   "no-return-with-anothers-copy": {
-    rule: "The present placement counts, not the one that it was clean under †.",
+    rule: "A host that has reported itself clean is not readmitted if one of its VMs has been given to another host since.",
     edits: [STRAYS_COME_BACK],
     attempts: [seedsOf("machines-stale-claim", 60)],
   },
   "no-return-before-answer": {
-    rule: "A master whose failover-actuator has restarted readmits a host only after that has answered the new process.",
+    rule: "A master whose failover-actuator has restarted readmits a host only after the host has answered the new incarnation.",
     edits: [
       {
         file: SURVEY,
@@ -275,7 +275,7 @@ export const VM_GUARDS = guards({
     attempts: [seedsOf("machines-stale-claim", 60)],
   },
   "owner-in-this-view": {
-    rule: "Only the word of a member of this very view says that its instance was never given away.",
+    rule: "A master trusts that an instance was never given to another host only if its host has answered as a member of the current view.",
     edits: [
       {
         file: RECOGNISE,
@@ -286,7 +286,7 @@ export const VM_GUARDS = guards({
     attempts: [seedsOf("machines-unknown-successor", 10)],
   },
   "migration-after-the-source-is-over": {
-    rule: "Ownership passes by a placement after A's gate is confirmed shut, then B's opens.",
+    rule: "The target of a live migration becomes the owner only after the source has confirmed that its gates are closed.",
     edits: [
       {
         file: MIGRATING,
@@ -321,10 +321,10 @@ export const VM_GUARDS = guards({
       },
     ],
     attempts: [seedsOf("ungated-confirmed", 10)],
-    note: "That a proof ends with the mastership has no edit here: the master's state that holds it is dropped whole, and the unit tests see to it.",
+    note: "A proof also ends with the mastership. That has no edit here, because the master's whole state is dropped then, which unit tests check.",
   },
   "what-was-started-counts": {
-    rule: "A VM is fenced by a lease alone when the gates hold what was started, not only what would be started next.",
+    rule: "An expired lease fences a VM only if the running instance is gated, whatever the VM's next definition is.",
     edits: [
       {
         file: PLACEMENT,
@@ -335,7 +335,7 @@ export const VM_GUARDS = guards({
     attempts: [seedsOf("changes-ungated-nic", 10)],
   },
   "a-lease-alone-fences-no-ungated-machine": {
-    rule: "What passes by the gates is not fenced by a lapsed lease: a proof that the host is off is needed (ADR 18).",
+    rule: "An expired lease does not fence an ungated VM. That takes a proof that its host is off (ADR 18).",
     edits: [
       {
         file: SURVEY,
@@ -346,7 +346,7 @@ export const VM_GUARDS = guards({
     attempts: [seedsOf("ungated-confirmed", 10)],
   },
   "watchdog-fed-under-the-lease-alone": {
-    rule: "A host with a VM that no gate holds feeds its watchdog while its lease runs, and not after that (ADR 21).",
+    rule: "A host with an ungated VM feeds its watchdog only while it has a lease (ADR 21).",
     edits: [
       {
         file: WATCHDOG,
@@ -357,7 +357,7 @@ export const VM_GUARDS = guards({
     attempts: [seedsOf("watchdog-on-time", 10)],
   },
   "a-reset-is-waited-for-as-late-as-it-may-come": {
-    rule: "What fed a watchdog last may have done so when it was all but over, and the end of its process once more: T + 3 x its timeout (ADR 21).",
+    rule: "The master waits for T and three watchdog timeouts, because the last feed and the exit of the process may each come just before an expiry (ADR 21).",
     edits: [{ file: SURVEY, find: "tokenUs + 3 * (newest", replace: "tokenUs + 2 * (newest" }],
     attempts: [seedsOf("watchdog-on-time", 10)],
   },
@@ -367,7 +367,7 @@ export const VM_GUARDS = guards({
     attempts: [seedsOf("watchdog-second-expiry", 10)],
   },
   "a-lost-watchdog-is-told-and-ends-its-machines": {
-    rule: "A VM that was promised a watchdog is ended while the lease runs when that cannot be had any more, and until then its host says that nobody may count on it (ADR 21).",
+    rule: "A host whose watchdog has failed reports that, and destroys the VMs that rely on it while it still has a lease (ADR 21).",
     edits: [
       {
         file: WATCHDOG,
@@ -380,7 +380,7 @@ export const VM_GUARDS = guards({
     attempts: [seedsOf("watchdog-broken", 10)],
   },
   "what-runs-decides": {
-    rule: "A VM whose guest writes to a snapshot's file of its host is started from that file and on that host, or not at all.",
+    rule: "A VM whose guest writes to a snapshot file on its host is started only from that file and on that host.",
     edits: [
       {
         file: RUNNING,
