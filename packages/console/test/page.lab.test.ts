@@ -83,8 +83,10 @@ it("sends only the edited fields of a policy", async () => {
 
 it("shows the plan of a pasted definition, and never that of an earlier text", async () => {
   const page = await open("do=define");
+  const second = Promise.withResolvers<void>();
   await page.route("**/api/v1/actions/preview", async (route) => {
     const { xml } = route.request().postDataJSON() as { xml: string };
+    if (xml === "<b/>") await second.promise;
     await route.fulfill({
       json: { effects: [`Plan of ${xml}`], obstacles: [], command: "quorate", typed: null },
     });
@@ -92,8 +94,9 @@ it("shows the plan of a pasted definition, and never that of an earlier text", a
   const text = page.getByLabel("As virsh dumpxml prints it");
   await text.fill("<a/>");
   await page.getByText("Plan of <a/>").waitFor();
-  await text.fill("<b/>");
+  await Promise.all([page.waitForRequest("**/actions/preview"), text.fill("<b/>")]);
   expect(await page.getByText("Plan of <a/>").count()).toBe(0);
+  second.resolve();
   await page.getByText("Plan of <b/>").waitFor();
 });
 
