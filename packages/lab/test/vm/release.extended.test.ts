@@ -22,7 +22,7 @@ describe.runIf(process.arch === "x64").each(["follow", "ignore"])(
     const processOf = (vm: string) =>
       on(2, `virsh domstate ${vm} --reason && cat /run/libvirt/qemu/${vm}.pid`);
     const hasPlacement = async (vm: string) =>
-      (await said(4, "quorate status --json")).includes(`${vm} was released`);
+      (await said(4, "quorate vm list")).includes(`${vm}: released to`);
 
     beforeAll(async () => {
       product = await ProductLab.up("release", { ...SIDE_BY_SIDE, guests: 1 });
