@@ -13,8 +13,8 @@ catalogs:
       specifier: ^15.1.0
       version: 15.1.0
     fastify:
-      specifier: ^5.12.10
-      version: 5.12.10
+      specifier: ^5.12.13
+      version: 5.12.13
     pino:
       specifier: ^10.4.0
       version: 10.4.0
@@ -165,10 +165,10 @@ importers:
         version: link:../runtime
       fastify:
         specifier: 'catalog:'
-        version: 5.12.10
+        version: 5.12.13
       fastify-type-provider-zod:
         specifier: 7.0.0
-        version: 7.0.0(@fastify/swagger@9.10.0)(fastify@5.12.10)(openapi-types@12.1.3)(zod@4.7.4)
+        version: 7.0.0(@fastify/swagger@9.10.0)(fastify@5.12.13)(openapi-types@12.1.3)(zod@4.7.4)
       ws:
         specifier: ^8.23.4
         version: 8.23.4
@@ -463,7 +463,7 @@ importers:
         version: link:../contracts
       fastify:
         specifier: 'catalog:'
-        version: 5.12.10
+        version: 5.12.13
       nats:
         specifier: npm:@nats-io/transport-node@3.5.0
         version: '@nats-io/transport-node@3.5.0'
@@ -617,7 +617,7 @@ importers:
         version: link:../../packages/runtime
       fastify:
         specifier: 'catalog:'
-        version: 5.12.10
+        version: 5.12.13
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*
@@ -1633,8 +1633,8 @@ packages:
       openapi-types: ^12.1.3
       zod: '>=4.1.5'
 
-  fastify@5.12.10:
-    resolution: {integrity: sha512-ieKIElsU4FcDj/7IQ9y3WivB9MKY7z5c7g3MkKysqb+kW2aG5cQ9SPTY8DD7sM8uqWq1/PidFT/6GczhUZaaMg==}
+  fastify@5.12.13:
+    resolution: {integrity: sha512-gt/qzS5LOray8QPB0H5ijyJaQCTHonIZVhY+e3Z7f9qjpPNWOVDeBf/ZzZ7uaTrDDUtrqYJrYvCUD8wCveOZ2w==}
 
   fastq@1.20.5:
     resolution: {integrity: sha512-+dv5giXJKX0KDuv811PTv40wzmuwvan6gane0VJdtiThfHRFUzPIKp+Q9e1kT/oanUDCgj7ppIp8X2E2JWt8KQ==}
@@ -2699,15 +2699,15 @@ snapshots:
 
   fastify-plugin@6.0.1: {}
 
-  fastify-type-provider-zod@7.0.0(@fastify/swagger@9.10.0)(fastify@5.12.10)(openapi-types@12.1.3)(zod@4.7.4):
+  fastify-type-provider-zod@7.0.0(@fastify/swagger@9.10.0)(fastify@5.12.13)(openapi-types@12.1.3)(zod@4.7.4):
     dependencies:
       '@fastify/error': 4.3.0
       '@fastify/swagger': 9.10.0
-      fastify: 5.12.10
+      fastify: 5.12.13
       openapi-types: 12.1.3
       zod: 4.7.4
 
-  fastify@5.12.10:
+  fastify@5.12.13:
     dependencies:
       '@fastify/ajv-compiler': 4.0.9
       '@fastify/error': 4.3.0
