@@ -4,7 +4,7 @@ import type { StorageKind } from "../schedule.ts";
 import { sorted } from "./draw.ts";
 import type { Generator } from "./generator.ts";
 import { withWait } from "./relocate-after.ts";
-import { type Round, VMS } from "./rounds.ts";
+import { type Round, VMS, withFixedRoles } from "./rounds.ts";
 import { mixedOn } from "./storage.ts";
 import { AT, END, gather, storageCase } from "./storage-case.ts";
 
@@ -173,6 +173,22 @@ const slowDestroy = storageCase(
   },
 );
 
+const queuedStart = withFixedRoles({
+  name: "machines-queued-start",
+  about:
+    "A VM waits for its turn to start, with an open storage gate. Its host is then stopped while its kernel is slow.",
+  setup: { vmsConfig: { startsPerNode: 1, rules: ["vm1", "vm2"].map((vm) => ({ vm, prefer: [2] })) } },
+  play(round) {
+    round.at(AT - 1, { kind: "start-slow", node: 2, forUs: round.us(4) });
+    for (const vm of ["vm1", "vm2"]) {
+      round.at(AT - 4, { kind: "vm-command", vm, command: "stop", via: 1 });
+      round.at(AT - 1, { kind: "vm-command", vm, command: "start", via: 1 });
+    }
+    round.delay(AT + 1, "kernel-slow", 2, 3, 0.5);
+    round.at(AT + 1, { kind: "drain", node: 2, downUs: round.us(4) });
+  },
+});
+
 function hungShutdown(kind: StorageKind): Generator {
   const base = storageCase(
     kind,
@@ -233,4 +249,5 @@ export const slowSteps: readonly Generator[] = [
   withGrace(withWait(ignoredShutdown, LONG_WAIT, ignoredShutdown.name), null),
   withWait(nfsSlowMount, LONG_WAIT, nfsSlowMount.name),
   slowDestroy,
+  queuedStart,
 ];

@@ -11,7 +11,7 @@ export const OWNER_GUARDS = guards({
   "unstarted-release-awaits-the-gate": {
     rule: "A placement that was never started is released only when the gate that was opened for it is closed.",
     edits: edit("packages/core-vm/src/agent/retire.ts", 'if (facts.storage === "in-use") return false;', ""),
-    attempts: [{ generator: "commands-mixed", seeds: 1, from: 9_630_876 }],
+    attempts: [seedsOf("machines-queued-start", 10)],
   },
   "command-applied-once": {
     rule: "A host does not write a record that has all commands.",
