@@ -360,8 +360,13 @@ describe("the console of a node whose other services are down", () => {
       obstacles: [expect.stringContaining("is not XML")],
     });
     expect(orders()).toHaveLength(before);
-    const preview = await answer("/api/v1/actions?action=vm.define&xml=");
-    expect(JSON.parse(preview.text)).toMatchObject({ command: "quorate vm define definition.xml" });
+    // Another origin can send a GET, so that runs no command on the XML.
+    const preview = await answer("/api/v1/actions?action=vm.define&xml=text", { cookie });
+    expect(JSON.parse(preview.text)).toMatchObject({
+      command: "quorate vm define definition.xml",
+      effects: [],
+      obstacles: [],
+    });
   });
 
   it("requires a token over the network, and ends the session when the token is removed", async () => {

@@ -59,7 +59,7 @@ export const actionRoutes: FastifyPluginAsyncZod = async (app) => {
     url: "/actions/preview",
     schema: {
       operationId: "preview",
-      summary: "Like GET /actions, for a definition that is too long for a URL. It changes nothing.",
+      summary: "Like GET /actions, which does not read the XML of vm.define. It changes nothing.",
       body: NamedActionSchema,
       response: { ...responses(NamedPreviewSchema), 413: TOO_LARGE, 429: TOO_MANY },
     },
@@ -102,8 +102,8 @@ async function previewAction(action: Action, request: FastifyRequest): Promise<A
   const user = operatorOf(request);
   if (user === null) return preview;
   const definition = definitionOf(action);
-  // The page asks before anything is pasted, to show the command.
-  if (definition === "") return { ...preview, effects: [] };
+  // A page on another port of this host can send a GET with the operator's cookie, so its XML must not reach libvirt.
+  if (definition !== null && request.method !== "POST") return { ...preview, effects: [] };
   commands.assertBelowLimit("operator");
   const issuer = issuerOf({ user, host: hostname(), via: "console", command: preview.command });
   const { stdout } = await commands.run(
