@@ -1,7 +1,8 @@
 import { mkdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import type { Replication } from "@quorate/contracts";
 import { mentioning, until } from "@quorate/testing";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import {
   configFor,
   definitionOf,
@@ -258,7 +259,7 @@ describe("XML that names an image which the VM has left", () => {
     const refusal = {
       code: "UNSAFE",
       message: mentioning(`${stale} has old data`),
-      hint: mentioning("quorate vm dumpxml vm1", "--force"),
+      hint: mentioning("quorate vm dumpxml vm1", "quorate vm define with --force"),
     };
     const before = recordOf(host)?.definition;
     await expect(ask("machine-define-check")).rejects.toMatchObject(refusal);
@@ -266,6 +267,31 @@ describe("XML that names an image which the VM has left", () => {
     expect(recordOf(host)?.definition).toBe(before);
     expect(await ask("machine-define", true)).toMatchObject({ changes: ["definition"] });
     expect(await ask("machine-define")).toMatchObject({ changes: [] });
+  });
+
+  it("is still refused after a stop and another change of the definition", async () => {
+    const host = await after(["/srv/copy.raw"]);
+    const stop = { vm: "vm1", wanted: "stopped" as const, prio: null, move: null };
+    await host.bus.request("failover-actuator", "machine-wish", 2, stop, 20_000);
+    await until("it is stopped", () => recordOf(host)?.released?.to === null);
+    await host.define("vm1", 1, naming("/srv/copy.raw").replace("'>96<", "'>128<"));
+    await expect(host.define("vm1", 1, naming(BASE))).rejects.toThrow(`${BASE} has old data`);
+  });
+
+  it("is refused for a new VM too, with a hint that also serves vm adopt", async () => {
+    const host = await after();
+    const kept = { id: "00000002", node: 2, paths: ["/srv/kept.raw"], hasOwnFiles: true, stamp: null };
+    const ended: Replication = {
+      ...{ id: "00000001", epoch: 1, vmNumber: 1, port: 17_400, secret: "", spared: [], end: "ended" },
+      disks: [{ target: "vda", path: "/srv/old.raw", sizeBytes: 512 }],
+      copies: [{ ...kept, stage: "created", isCurrent: true }],
+    };
+    vi.spyOn(host.components.records, "replications", "get").mockReturnValue(new Map([[ended.id, ended]]));
+    const xml = withImages(localDefinitionOf("vm2", 2), ["/srv/old.raw"]);
+    await expect(host.define("vm2", 2, xml)).rejects.toMatchObject({
+      code: "UNSAFE",
+      hint: mentioning("quorate vm define --force --stopped --domain vm2"),
+    });
   });
 
   it("is told from a file that is edited after a backup, and from a disk that is replaced on purpose", async () => {

@@ -82,8 +82,8 @@ export async function decideDefinition(
 }
 
 /**
- * An edit is exempt, because libvirt's definition also changes when a block job returns to an image. So is a backup, which
- * is restored together with its disks.
+ * An edit is exempt, because libvirt's definition also changes when a block job returns to an image. A VM from a backup
+ * only gets the warning, because it is restored as stopped.
  */
 function refuseOldData(
   { force, basedOn, restored }: DefinitionCommand,
@@ -92,13 +92,16 @@ function refuseOldData(
   isManaged: boolean,
 ): void {
   if (outdated.length === 0 || force === true || basedOn !== undefined || restored !== undefined) return;
-  const remedy = isManaged
-    ? `Copy the <disk> element from: quorate vm dumpxml ${quotedForShell(vm)}`
-    : "Name the current copy in the XML";
+  const name = quotedForShell(vm);
+  // `vm adopt` and the console get this refusal too, and have no --force.
+  const forced = "If the image has the data that you want, run quorate vm define with --force";
+  const hint = isManaged
+    ? `Copy the <disk> element from: quorate vm dumpxml ${name}. ${forced}.`
+    : `Name the current copy in the XML. ${forced}. For a domain of libvirt, run on its host: quorate vm define --force --stopped --domain ${name}`;
   throw new QuorateError(
     "UNSAFE",
     `${vm} would start from a stale image. ${outdated.map(printable).join(". ")}. ${NOTHING_CHANGED}`,
-    `${remedy}. If the image has the data that you want, add --force.`,
+    hint,
   );
 }
 
