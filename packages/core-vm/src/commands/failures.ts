@@ -1,4 +1,4 @@
-/** When a restart or a move that the master has accepted has failed. The command line asks this while it waits. */
+/** Decides whether a restart or a move that the master has accepted has failed. The command line asks while it waits. */
 import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import { refuseWithoutHost } from "./move.ts";
 import type { VmStatus } from "./status.ts";

@@ -40,7 +40,7 @@ export function planProtect(
     names === "all"
       ? listed.filter(({ state }) => state !== "stopped")
       : names.map((vm) => requireListed(listed, vm));
-  // The command would only time out.
+  // Every host must store the change, so without one of them the command would time out.
   if (!isWanted && chosen.some(({ unprotected }) => !unprotected) && away?.length !== 0) {
     const what =
       away === null ? "there is no master" : `${nodesText(away)} ${away.length === 1 ? "is" : "are"} away`;

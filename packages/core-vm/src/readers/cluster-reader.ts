@@ -61,8 +61,8 @@ export class ClusterReader {
   }
 
   /**
-   * Those, and the other hosts from which this process has had no report at all. Any of them may become master, and start
-   * a VM without the fencing that its release does not know. So no VM begins to rely on such fencing meanwhile.
+   * The hosts that have reported a release before 1.1.0, or have not reported to this process at all. Any of them may become
+   * master and start a VM without a kind of fencing that its release lacks, so no VM begins to rely on such a kind meanwhile.
    */
   possiblyUnsupportedHosts(): NodeId[] {
     const isUnheard = (node: NodeId) => node !== this.node && this.reports[node] === undefined;

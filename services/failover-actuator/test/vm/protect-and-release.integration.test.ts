@@ -1,5 +1,5 @@
 /** The host on which `vm unprotect` or `vm release` was given sends its steps to the VM's host. */
-import { QuorateError } from "@quorate/contracts";
+import { QuorateError, type ReplicatedVm } from "@quorate/contracts";
 import { known, record, report } from "@quorate/queries/test/vm-fixture";
 import { mentioning } from "@quorate/testing";
 import { beforeEach, expect, it } from "vitest";
@@ -14,9 +14,10 @@ let steps: string[];
 let failures: Record<string, QuorateError>;
 let away: number[];
 let isProtected: boolean;
+let replicated: ReplicatedVm[];
 
 beforeEach(() => {
-  [steps, failures, away, isProtected] = [[], {}, [], true];
+  [steps, failures, away, isProtected, replicated] = [[], {}, [], true, []];
 });
 
 /** The command is given on node 4. Node 2 is master, and runs the VM a. */
@@ -25,11 +26,15 @@ function context(isDryRun = false): CommandContext {
     _service: string,
     verb: string,
     node: number,
-    body: { protected?: boolean; action?: string },
+    body: { protected?: boolean; action?: string; isDryRun?: boolean },
   ) => {
     if (verb === "status")
       return { quorum: { leader: 2, fences: node === 2 ? away.map((each) => ({ node: each })) : [] } };
     if (verb === "machines") return vms();
+    if (verb === "machine-unreplicate") {
+      steps.push(body.isDryRun === true ? "plan the end of the replication" : "end the replication");
+      return { node: 2, paths: ["/kept.raw"], dropped: { node: 8, paths: ["/copy.raw"], isDeleted: true } };
+    }
     const step = body.action ?? (body.protected === true ? "protect" : "unprotect");
     steps.push(`${step} ${node}`);
     const failure = failures[step];
@@ -47,7 +52,7 @@ function vms() {
     ["a"],
   );
   const reported = { ...own, copies: own.copies.map((each) => ({ ...each, unprotected: !isProtected })) };
-  return known({ report: reported, reports: [reported], table: [], blocked: [] });
+  return known({ report: reported, reports: [reported], table: [], blocked: [], replicated });
 }
 
 it("only asks the VM's host in a dry run, which has the sentences of the release", async () => {
@@ -60,6 +65,14 @@ it("only asks the VM's host in a dry run, which has the sentences of the release
     released: { isChanged: true },
   });
   expect(steps).toEqual(["check 2", "unprotect 2", "release 2"]);
+});
+
+it("names the copy that the release of a replicated VM deletes, and leaves that to the VM's host", async () => {
+  replicated = [{ vm: "a", storage: "replicated:1", port: 17_400, disks: [], copies: [] }];
+  const { effects } = await release(context(true), RELEASE);
+  expect(effects).toContainEqual(mentioning("node 8 will be DELETED", "/copy.raw"));
+  await release(context(), RELEASE);
+  expect(steps).toEqual(["check 2", "plan the end of the replication", "unprotect 2", "release 2"]);
 });
 
 it.each([

@@ -112,7 +112,7 @@ async function awaitHost(
     left = vms.filter((vm) => !done.has(vm));
     return left.length === 0;
   };
-  // A poll costs both hosts more with each VM.
+  // The answer grows with the number of VMs, so each of them adds a millisecond to the pause.
   await poll(isDone, { everyMs: POLL_MS + vms.length, limitMs: LIMIT_MS });
   return [...left];
 }
