@@ -359,6 +359,10 @@ describe("the console of a node whose other services are down", () => {
       effects: [],
       obstacles: [expect.stringContaining("is not XML")],
     });
+    const foreign = { cookie, origin: "http://127.0.0.1:1" };
+    expect((await post("/api/v1/actions/preview", { action: "vm.define", xml: "x" }, foreign)).code).toBe(
+      403,
+    );
     expect(orders()).toHaveLength(before);
     // Another origin can send a GET, so that runs no command on the XML.
     const preview = await answer("/api/v1/actions?action=vm.define&xml=text", { cookie });

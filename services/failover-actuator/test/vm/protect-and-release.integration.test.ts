@@ -2,7 +2,7 @@
 import { QuorateError, type ReplicatedVm } from "@quorate/contracts";
 import { known, record, report } from "@quorate/queries/test/vm-fixture";
 import { mentioning } from "@quorate/testing";
-import { beforeEach, expect, it } from "vitest";
+import { beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import type { CommandContext } from "../../src/vm/commands/context.ts";
 import { protect } from "../../src/vm/commands/protect.ts";
 import { release } from "../../src/vm/commands/release.ts";
@@ -15,9 +15,13 @@ let failures: Record<string, QuorateError>;
 let away: number[];
 let isProtected: boolean;
 let replicated: ReplicatedVm[];
+let isReleased: boolean;
+/** The VM's host accepts a change of protection, and never completes it. */
+let isStuck: boolean;
 
 beforeEach(() => {
   [steps, failures, away, isProtected, replicated] = [[], {}, [], true, []];
+  [isReleased, isStuck] = [false, false];
 });
 
 /** The command is given on node 4. Node 2 is master, and runs the VM a. */
@@ -39,18 +43,19 @@ function context(isDryRun = false): CommandContext {
     steps.push(`${step} ${node}`);
     const failure = failures[step];
     if (failure !== undefined) throw failure;
-    isProtected = body.protected ?? isProtected;
+    if (!isStuck) isProtected = body.protected ?? isProtected;
+    if (step === "undo") isReleased = false;
     return { refused: [], isRunning: true, dependsOn: [], volumes: [] };
   };
   return { bus: { nodeId: 4, request }, by: null, isDryRun } as unknown as CommandContext;
 }
 
 function vms() {
-  const own = report(
-    2,
-    [record("a", isProtected ? {} : { unprotected: { revision: 1, stage: "open" } })],
-    ["a"],
-  );
+  const stored = record("a", {
+    ...(!isProtected && { unprotected: { revision: 1, stage: "open" } }),
+    ...(isReleased && { wanted: "undefined", handedBack: { process: "7" } }),
+  });
+  const own = report(2, [stored], ["a"]);
   const reported = { ...own, copies: own.copies.map((each) => ({ ...each, unprotected: !isProtected })) };
   return known({ report: reported, reports: [reported], table: [], blocked: [], replicated });
 }
@@ -86,6 +91,23 @@ it.each([
     expect(isProtected).toBe(isAgain);
   },
 );
+
+it("does not release a VM that its host has not unprotected in time", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  isStuck = true;
+  const released = Promise.all([release(context(), RELEASE), vi.runAllTimersAsync()]);
+  await expect(released).rejects.toThrow("a stays protected");
+  expect(steps).toEqual(["unprotect 2"]);
+});
+
+it("undoes a release and protects the VM again, but not in a dry run", async () => {
+  [isReleased, isProtected] = [true, false];
+  await release(context(true), { ...RELEASE, undo: true });
+  expect(steps).toEqual([]);
+  await release(context(), { ...RELEASE, undo: true });
+  expect(steps).toEqual(["undo 2", "protect 2"]);
+});
 
 it("learns from the master which host is away, and changes nothing then", async () => {
   away = [8];
