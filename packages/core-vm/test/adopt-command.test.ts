@@ -88,6 +88,15 @@ describe("vm adopt", () => {
     ]);
   });
 
+  it("takes a VM with the name of a released or forgotten one only while it is off", () => {
+    const records = [record({ wanted: "undefined" })];
+    expect(plan([domain("a"), domain("b")], { records })).toMatchObject([
+      { kind: "stay", hint: mentioning("virsh shutdown a", "vm adopt a") },
+      { kind: "move" },
+    ]);
+    expect(plan([domain("a", { state: "off" })], { records })).toMatchObject([{ kind: "take" }]);
+  });
+
   it("moves a VM that uses its host's processor only to a host with that processor", () => {
     const domains = [domain("a", { leaving: { ...LEAVING, sameProcessor: true } })];
     const other = host(2, [], "Xeon");
