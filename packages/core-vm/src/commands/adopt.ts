@@ -99,12 +99,12 @@ function* planDomain(
   if (problem !== null || meaning === null)
     return stay(problem ?? "its definition cannot be read", `See: virsh dumpxml ${name}`);
   if (state === "off") return { kind: "take" };
+  if (state !== "running") return stay(`it is ${state}`, `virsh resume ${name}, then try again.`);
   if (facts.records.some((record) => record.vm === vm && record.wanted === "undefined"))
     return stay(
       "a VM of this name was released or forgotten, so it can be adopted only while it is off",
       `virsh shutdown ${name}, and when it is off: quorate vm adopt ${name} && quorate vm start ${name}`,
     );
-  if (state !== "running") return stay(`it is ${state}`, `virsh resume ${name}, then try again.`);
   if (leaving === undefined) return stay("it has just ended", `Try again: quorate vm adopt ${name}`);
   const [first] = leaving.obstacles;
   if (first !== undefined) return stay(leaving.obstacles.map(({ why }) => why).join("; "), first.hint);
