@@ -189,7 +189,8 @@ quorate group add --soft apart db1 web1; quorate vm stop --force --wait web1`);
       ...declared({
         db1: { after: ["web1"] },
         web1: { after: [], failback: true, prefer: ["node-8", 1] },
-        web2: { state: "stopped" },
+        // Firmware ignores a request to shut down.
+        web2: { state: "stopped", shutdown_grace: "1s" },
       }),
       quorate_groups: [{ placement: "apart", members: ["web2", "db1"], soft: true }],
     };
