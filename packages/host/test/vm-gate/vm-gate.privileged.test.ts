@@ -262,6 +262,9 @@ describe.each([
     const gate = await loaded();
     const open = [{ vm: "alpha", network: false, storage: true }];
     await renewFor(gate, 60_000_000, open);
+    // The closed gate would answer a window probe with a reset. This route delays the first probe beyond the test's end.
+    if (world instanceof RealVmWorld)
+      world.cable.inHost("ip", "route", "add", STORAGE6.address, "dev", "br0", "rto_min", "60s");
     const wire = await world.wire(ALPHA, STORAGE6);
     await wire.writeMuch();
     await gate.closeGate();
