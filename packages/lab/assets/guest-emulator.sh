@@ -1,6 +1,7 @@
 #!/bin/sh
 # Replaces the QEMU binary on the lab's hosts. Without KVM, QEMU before 9.0 loses some guest writes during a live migration
-# if the guest's memory is a multiple of 256 KiB. libvirt passes whole MiB, so this wrapper adds 8 KiB.
+# if the guest's memory is a multiple of 256 KiB. Quorate would pause such a guest for its migration. libvirt passes whole MiB,
+# so this wrapper adds 8 KiB.
 before=
 for word; do
   shift

@@ -9,11 +9,18 @@ const MIB = 1024 * 1024;
  * dirties memory faster than half the bandwidth. It reaches full throttle after ten rounds with these values and after
  * eighteen with QEMU's defaults, and a round can take minutes.
  */
-export function migrationFlags(bandwidthMibPerS: number | undefined): string[] {
+export function migrationFlags(bandwidthMibPerS: number | undefined, isPaused: boolean): string[] {
   const converge = ["--auto-converge", "--auto-converge-initial", "30", "--auto-converge-increment", "20"];
   const limit =
     bandwidthMibPerS === undefined || bandwidthMibPerS === 0 ? [] : ["--bandwidth", String(bandwidthMibPerS)];
-  return ["--live", "--p2p", "--suspend", "--abort-on-error", "--unsafe", ...converge, ...limit];
+  return [
+    ...(isPaused ? [] : ["--live", ...converge]),
+    "--p2p",
+    "--suspend",
+    "--abort-on-error",
+    "--unsafe",
+    ...limit,
+  ];
 }
 
 /** Parses `virsh domjobinfo --rawstats`. Returns null if no memory is being sent. */

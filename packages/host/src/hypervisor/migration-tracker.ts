@@ -31,7 +31,7 @@ type JobQuery = (domains: readonly DomainProcess[]) => Promise<Map<string, Domai
  */
 export class MigrationTracker {
   /** The VMs whose outgoing migration this process started, and has not returned yet. */
-  readonly #ownMigrations = new Set<string>();
+  readonly #ownMigrations = new Map<string, { readonly isPaused: boolean }>();
   /**
    * The VMs that arrived by migration and have not been resumed since. Libvirtd forgets this when it restarts, and an
    * instance whose source may still run must never be mistaken for one that was paused here.
@@ -47,8 +47,9 @@ export class MigrationTracker {
   /** The VMs that have been resumed, and whose arrival libvirt may not have forgotten yet. */
   readonly #resumed = new Set<string>();
 
-  async track<Result>(name: string, migrate: () => Promise<Result>): Promise<Result> {
-    this.#ownMigrations.add(name);
+  /** `isPaused` says that libvirt pauses the guest for the whole migration, and not only for its last round. */
+  async track<Result>(name: string, migrate: () => Promise<Result>, isPaused = false): Promise<Result> {
+    this.#ownMigrations.set(name, { isPaused });
     try {
       return await migrate();
     } catch (error) {
@@ -143,7 +144,7 @@ export class MigrationTracker {
         return "incoming";
       case "between":
         // The source is paused for the last round, and is still the only complete instance.
-        if (jobs?.leaving === true) return "migrating";
+        if (jobs?.leaving === true || this.#ownMigrations.get(name)?.isPaused === true) return "migrating";
         // If the migration finished after the state was read, the target is the only instance left, and must never be
         // mistaken for a source.
         if (isOwnMigration || (jobs?.arriving === false && !jobs.arrived)) return "moved-out";

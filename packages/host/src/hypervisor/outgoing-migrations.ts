@@ -2,9 +2,10 @@ import { type MigrationProgress, QuorateError } from "@quorate/contracts";
 import { completeDefinition } from "../definition/complete-definition.ts";
 import { uuidOf } from "../definition/identity.ts";
 import { copyBootFiles } from "./boot-files.ts";
+import { mustMigratePaused } from "./emulated-guests.ts";
 import type { HostResources } from "./host-resources.ts";
 import { currentJob } from "./guest-checks.ts";
-import type { MemoryDestination, MigrationResult, MigrationTarget } from "./hypervisor.ts";
+import type { LiveVm, MemoryDestination, MigrationResult, MigrationTarget } from "./hypervisor.ts";
 import { parseDomain } from "../definition/parse-domain.ts";
 import { isStartedOutside, prepareDefinition } from "../definition/prepare-definition.ts";
 import { vmNumber } from "../definition/vm-number.ts";
@@ -59,10 +60,14 @@ export class OutgoingMigrations {
   }
 
   async migrate(name: string, target: MigrationTarget): Promise<void> {
-    const migrate = (more: readonly string[]) =>
-      this.#tracker.track(name, () => this.#run(name, target, more));
     try {
-      const gated = await this.#gatedXml(name, target);
+      const [live] = await liveDomains(this.#libvirt, [name]);
+      if (live === undefined) throw noDomain(name);
+      const isPaused = await mustMigratePaused(this.#libvirt, name, live.xml);
+      const flags = migrationFlags(target.bandwidthMibPerS, isPaused);
+      const migrate = (more: readonly string[]) =>
+        this.#tracker.track(name, () => this.#run(name, target, [...flags, ...more]), isPaused);
+      const gated = await this.#gatedXml(live, target);
       if (gated === null) return await migrate([]);
       const isDefined =
         gated.isAdopted &&
@@ -78,10 +83,9 @@ export class OutgoingMigrations {
     }
   }
 
-  async #run(name: string, target: MigrationTarget, more: readonly string[]): Promise<void> {
+  async #run(name: string, target: MigrationTarget, flags: readonly string[]): Promise<void> {
     const { resultFile, onConfirmed = () => {}, onClosed = () => {} } = target;
     const { context } = this.#libvirt;
-    const flags = [...migrationFlags(target.bandwidthMibPerS), ...more];
     const command = (domain: string) => ["migrate", ...flags, domain, ...migrationUris(target)];
     await setDowntime(this.#libvirt, name, FIRST_DOWNTIME_MS);
     this.#outgoing.set(name, { destination: target, downtimeMs: FIRST_DOWNTIME_MS, progress: null });
@@ -126,12 +130,10 @@ export class OutgoingMigrations {
    * migrate unchanged.
    */
   async #gatedXml(
-    name: string,
+    { name, xml: liveXml }: LiveVm,
     { knowsErrorDefaults = false, definition = "" }: MigrationTarget,
   ): Promise<{ xml: string; isAdopted: boolean } | null> {
-    const [live] = await liveDomains(this.#libvirt, [name]);
-    if (live === undefined) return null;
-    const isOutside = isStartedOutside(parseDomain(live.xml, name));
+    const isOutside = isStartedOutside(parseDomain(liveXml, name));
     // The migratable XML omits the process's user if libvirt chose it.
     const command = (domain: string) => ["dumpxml", domain, "--migratable", "--security-info"];
     const xml = (await this.#libvirt.runOnActive(name, command)) ?? "";

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/testing";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { runTool } from "../../src/tools/run-tool.ts";
 import { definitionOf, type HypervisorWorld, PLACED, prepared } from "./hypervisor-suite.ts";
 import type { OwnLibvirtd } from "./isolated-libvirtd.ts";
@@ -12,7 +12,7 @@ interface Hosts {
   readonly away: OwnLibvirtd;
 }
 
-/** What a real libvirt tells about the end of a migration. */
+/** What a real libvirt tells about a migration and its end. */
 export function migrationResultSuite(hosts: () => Hosts): void {
   it("confirm a migration before its source has exited, and keep each result for the next process", async () => {
     const { world, shell } = hosts();
@@ -41,6 +41,26 @@ export function migrationResultSuite(hosts: () => Hosts): void {
     await migrated;
     expect(meanwhile).toEqual([[{ name: "a", state: "incoming-complete" }], "running"]);
     expect(await result()).toBe("completed");
+  });
+
+  it("pause a guest without KVM for its whole migration, and resume it when that is cancelled", async () => {
+    const { world, shell, away } = hosts();
+    const { hypervisor, target } = world;
+    await hypervisor.start("a", prepared("a", 1));
+    // The target accepts no memory, so the migration stays in its first round.
+    const inAway = (command: string) => runTool(away.insideContext, ["sh", "-c", command]);
+    const stall = `tcp dport ${target.port} meta length > 200 drop`;
+    await inAway(
+      `nft 'add table ip stall; add chain ip stall in { type filter hook input priority 0; }; add rule ip stall in ${stall}'`,
+    );
+    onTestFinished(async () => void (await inAway("nft delete table ip stall")));
+    const migrated = hypervisor.migrate("a", target).catch((error: unknown) => error);
+    await expect.poll(async () => (await hypervisor.migrationProgress("a"))?.round).toBe(1);
+    expect(await shell("virsh -q domstate a --reason")).toContain("paused (migrating)");
+    expect(await hypervisor.inspect(PLACED)).toMatchObject([{ name: "a", state: "migrating" }]);
+    await hypervisor.cancelMigration("a");
+    expect(await migrated).toMatchObject({ code: "MIGRATION_REFUSED" });
+    expect(await shell("virsh -q domstate a")).toContain("running");
   });
 
   it("keep the statistics of another program's migration, and take it for no arrival after an adoption", async () => {
