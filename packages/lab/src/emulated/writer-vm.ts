@@ -53,7 +53,9 @@ export class WriterVm {
     if (!this.storage.isReplicated) return;
     await follow(this.#bed, "replicate", (text) => text.replaceAll("web1", this.name));
     const { run } = await this.untilWrites(owner, Date.now());
-    if (run !== 1) throw bedError(`${this.name} was restarted when its replication began`);
+    if (run === 1) return;
+    const log = await owner.run("quorate log --level detail --limit 200");
+    throw bedError(`${this.name} was restarted when its replication began:\n${log}`);
   }
 
   async forget(): Promise<void> {
