@@ -46,7 +46,8 @@ describe.runIf(process.arch === "x64")("a VM with replicated disks, beside one u
   beforeAll(async () => {
     bed = await StorageBed.build(ROOT);
     await startCluster(bed, print);
-    [vm] = (await startWriters(bed, [REPLICATED], { hasAppArmor: true }, print)) as [WriterVm];
+    const small = { ...REPLICATED, diskBytes: 16 * 1024 ** 2 };
+    [vm] = (await startWriters(bed, [small], { hasAppArmor: true }, print)) as [WriterVm];
     await startUngated(hostOf([vm]));
   });
   afterAll(() => bed?.[Symbol.asyncDispose]());
