@@ -6,8 +6,8 @@ import { type Draft, type MembershipEffect, replacePeer } from "./context.ts";
 
 /**
  * Where no ring runs over a network's interface, hosts send each other small probes on it. Each host reports in its
- * heartbeats where it listens and which hosts it hears, so nothing has to be configured. A host that reports no address
- * gets no probes.
+ * heartbeats where it listens and which hosts it hears, so nothing has to be configured. A host that reports no address,
+ * or the same one as another host, gets no probes.
  */
 
 /** Whether both lists observe the same networks by the same ring or probe address. */
@@ -40,17 +40,35 @@ export function observationsOf(state: MembershipState, nowUs: number): Observati
   });
 }
 
+/**
+ * Returns the addresses that more than one host listens at, as every host does at 192.168.122.1 on libvirt's network
+ * `default`. A probe to such an address comes back to its sender, or reaches the wrong host.
+ */
+export function ambiguousAddresses({ self, observes, peers }: MembershipState): ReadonlySet<string> {
+  const owners = new Map<string, number>();
+  const ambiguous = new Set<string>();
+  for (const host of [{ node: self, observes }, ...peers.filter(({ state }) => state === "joined")])
+    for (const observed of host.observes) {
+      if ("ring" in observed) continue;
+      if (owners.getOrInsert(observed.address, host.node) !== host.node) ambiguous.add(observed.address);
+    }
+  return ambiguous;
+}
+
 /** The probes to send along with a heartbeat. They are sent about every T/4. */
 export function probesDue(state: MembershipState, nowUs: number): MembershipEffect[] {
   if (nowUs - state.lastProbedUs < state.config.timing.calmUs * 0.9) return [];
   if (state.observes.every((observed) => "ring" in observed)) return [];
+  const ambiguous = ambiguousAddresses(state);
   return observesOn(state).flatMap((observed): MembershipEffect[] => {
     const { device } = observed;
-    if ("ring" in observed) return [];
+    if ("ring" in observed || ambiguous.has(observed.address)) return [];
     const addresses = state.peers.flatMap((peer) => {
       const theirs =
         peer.state === "joined" ? peer.observes.find((each) => each.device === device) : undefined;
-      return theirs !== undefined && "address" in theirs ? [theirs.address] : [];
+      return theirs !== undefined && "address" in theirs && !ambiguous.has(theirs.address)
+        ? [theirs.address]
+        : [];
     });
     return addresses.length === 0 ? [] : [{ kind: "probe", device, addresses }];
   });

@@ -8,6 +8,7 @@ import {
 } from "@quorate/contracts";
 import type { Observation, Observed } from "./heartbeat.ts";
 import { silenceSince } from "./failure-detector.ts";
+import { ambiguousAddresses } from "./probes.ts";
 import { ageInRest } from "./short-heartbeats.ts";
 import type { Instant, MembershipState, PeerRecord, PendingPartition } from "./state.ts";
 import type { StepContext } from "./context.ts";
@@ -113,7 +114,10 @@ function groupsOn(
   const own = state.observes.find((each) => each.device === device);
   const ring = own !== undefined && "ring" in own ? own.ring : null;
   const present = state.peers.filter((peer) => peer.state === "joined");
-  if (own === undefined || isNew(state, state.observesSinceUs, nowUs)) {
+  const ambiguous = own !== undefined && "address" in own ? ambiguousAddresses(state) : null;
+  const isAmbiguous = (observed: Observed) =>
+    "address" in observed && ambiguous?.has(observed.address) === true;
+  if (own === undefined || isAmbiguous(own) || isNew(state, state.observesSinceUs, nowUs)) {
     return { ring, sides: [], unknown: [self, ...present.map(({ node }) => node)].sort((a, b) => a - b) };
   }
   const observers: Observer[] = [];
@@ -122,7 +126,12 @@ function groupsOn(
     const theirs = peer.observes.find((each) => each.device === device);
     const sinceUs = Math.max(peer.sinceUs, peer.observesSinceUs);
     // A peer that observes this network by another method does not hear this node's packets, even if the network works.
-    if (theirs === undefined || !isSameMethod(own, theirs) || isNew(state, sinceUs, nowUs))
+    if (
+      theirs === undefined ||
+      !isSameMethod(own, theirs) ||
+      isAmbiguous(theirs) ||
+      isNew(state, sinceUs, nowUs)
+    )
       unknown.push(peer.node);
     else observers.push({ node: peer.node, hears: hearingOf(state, peer, theirs, nowUs) });
   }

@@ -140,6 +140,40 @@ describe("reach on a bridge of VMs", () => {
   });
 });
 
+describe("hosts that listen at the same address", () => {
+  const NAT = "192.168.122.1";
+  const run = (clusterAddresses: string[], addressesOf: (node: number) => string[]) => {
+    const world = new World([1, 2, 3, 4], [0], true);
+    for (const node of world.nodes) {
+      const observes = addressesOf(node).map((address, index) => ({ device: `virbr${index}`, address }));
+      const networks = observes.map(({ device }) => ({ device, addresses: clusterAddresses }));
+      world.input(node, { kind: "configured", config: { ...configOf(node, world.nodes), networks } });
+      world.input(node, { kind: "observes", observes });
+    }
+    world.run(4 * T);
+    return world;
+  };
+
+  it.each([
+    ["on a NAT network", () => [NAT]],
+    [
+      "on two NAT networks, in either order",
+      (node: number) => (node === 1 ? [NAT, "10.0.9.1"] : ["10.0.9.1", NAT]),
+    ],
+  ])("send no probes %s", (_, addressesOf) => {
+    const world = run([], addressesOf);
+    for (const node of world.nodes) expect(world.effectsOf(node, "probe")).toEqual([]);
+  });
+
+  it("are unknown on the network of the cluster address, and not separated", () => {
+    const world = run(["10.0.0.100"], (node) => [node < 3 ? `fe80::${node}` : "fe80::99"]);
+    expect(networkOf(world, 1)).toMatchObject({ sides: [[1, 2]], unknown: [3, 4] });
+    expect(networkOf(world, 3)).toMatchObject({ sides: [], unknown: [1, 2, 3, 4] });
+    expect(world.effectsOf(1, "probe").at(-1)?.addresses).toEqual(["fe80::2"]);
+    for (const node of world.nodes) expect(world.effectsOf(node, "reach-changed")).toEqual([]);
+  });
+});
+
 it("a host that has withdrawn hears nobody on ring 1, until it hears a peer on ring 0", () => {
   const world = settled(0, false);
   for (const other of [2, 3]) world.cut(other, 1);

@@ -44,6 +44,7 @@ export class DatagramReceiver {
     return this.#received;
   }
 
+  /** The number of refused datagrams that are worth reporting. */
   get refused(): number {
     return this.#refused;
   }
@@ -82,7 +83,8 @@ export class DatagramReceiver {
   }
 
   #refuse(refusal: Refusal): void {
-    this.#refused += 1;
+    // A node that leaves repeats its goodbye, on every ring.
+    if (refusal !== "refused_after_goodbye") this.#refused += 1;
     this.#refusals.set(refusal, (this.#refusals.get(refusal) ?? 0) + 1);
   }
 

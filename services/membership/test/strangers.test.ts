@@ -33,7 +33,8 @@ function listen() {
     onRefusedPeer: (node) => seen.hints.push(node),
   });
   const sealer = sealerOf(PEER, INCARNATION);
-  const heartbeat = () => sealed(sealer, heartbeatOf(PEER, INCARNATION, { hears: [] }));
+  const heartbeat = (goodbye = false) =>
+    sealed(sealer, heartbeatOf(PEER, INCARNATION, { hears: [], goodbye }));
   receiver.take(heartbeat(), 0, 1);
   return { receiver, seen, heartbeat, probe: () => sealer.sealProbe("vmbr0")(KEY) };
 }
@@ -63,4 +64,10 @@ it("passes on no malformed or forged datagram, keeps nothing for each, and still
   receiver.take(nextHeartbeat, 0, 3);
   receiver.takeProbe(nextProbe, "vmbr0", 3);
   expect(seen).toMatchObject({ heartbeats: 2, probes: 1 });
+});
+
+it("does not report the repeated goodbyes of a node that leaves", () => {
+  const { receiver, heartbeat } = listen();
+  for (let count = 0; count < 3; count += 1) receiver.take(heartbeat(true), 0, 2);
+  expect([receiver.refused, receiver.counters["refused_after_goodbye"]]).toEqual([0, 2]);
 });
