@@ -164,6 +164,8 @@ export {
   verificationOf,
   whyNotComparable,
 } from "./verification/pair.ts";
+export { predecessorToAdopt } from "./commands/reused-name.ts";
+export { placementOfAdoption, startedByLibvirt } from "./agent/adoption.ts";
 export { type AdoptionFacts, adoptionSentences, type AdoptionStep, planAdoption } from "./commands/adopt.ts";
 export { definitionToManage, unmanagedError } from "./commands/unmanaged-domain.ts";
 export { changedMeanwhile, type DefineRequest, planDefine } from "./commands/define.ts";
@@ -195,6 +197,7 @@ export {
   type Comparisons,
   refuseUnmanagedElsewhere,
   releasedError,
+  refuseNewName,
 } from "./commands/taken.ts";
 export {
   basisIn,
@@ -204,6 +207,7 @@ export {
   isInView,
   isShuttingDown,
   needsReplica,
+  networkDefault,
   requireManaged,
   unknownVm,
   type VmBasis,

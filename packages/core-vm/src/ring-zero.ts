@@ -4,6 +4,7 @@
  */
 import {
   type ClusterConfig,
+  keptNetworksOf,
   type NodeId,
   type Peer,
   type PeersMessage,
@@ -59,6 +60,7 @@ export function shouldWithdraw(
   const needsFence = (record: VmRecord) =>
     (usesFencingStorage(record) || !isGated(record)) &&
     !runsOnLocalDisk(record) &&
+    keptNetworksOf(record, host.config.rules).length === 0 &&
     record.storages.some((storage) => storageGone.includes(storage));
   const isHealthy = (record: VmRecord) =>
     !needsFence(record) &&

@@ -1,11 +1,12 @@
-import { type DiscoveredDomain, UNGATED_PROCESS_NOTE } from "@quorate/contracts";
+import { type DiscoveredDomain, UNGATED_PROCESS_NOTE, VM_FEATURES, type VmRecord } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { type AdoptionFacts, type AdoptionHost, planAdoption } from "../src/commands/adopt.ts";
-import { definitionToManage, unmanagedError } from "../src/commands/unmanaged-domain.ts";
+import { definitionToManage } from "../src/commands/unmanaged-domain.ts";
 import type { Arrival, PlanArrival } from "../src/planner/plan-arrival.ts";
 import { record } from "./support/master-bench.ts";
 
+const HOSTS = { nodes: [1], members: [1], reports: [{ node: 1, features: [...VM_FEATURES] }] };
 const LEAVING = { obstacles: [], sameProcessor: false, storages: [] };
 const HALF_ADOPTED = record({ started: { definition: "d", gated: false, given: [UNGATED_PROCESS_NOTE] } });
 
@@ -42,6 +43,8 @@ function plan(
     master: 2,
     managed: [],
     records: [],
+    rules: undefined,
+    hosts: HOSTS,
     lacks: new Map(),
   };
   const emptiest = ({ hosts }: Arrival) =>
@@ -88,13 +91,40 @@ describe("vm adopt", () => {
     ]);
   });
 
-  it("takes a VM with the name of a released or forgotten one only while it is off", () => {
-    const records = [record({ wanted: "undefined" })];
-    expect(plan([domain("a"), domain("b")], { records })).toMatchObject([
-      { kind: "stay", hint: mentioning("virsh shutdown a", "vm adopt a") },
-      { kind: "move" },
+  it("keeps a VM with a local disk or on its host's network where it is, whatever else is in the way", () => {
+    const obstacles = [
+      { why: "it has snapshots", hint: "Delete them." },
+      { why: "its disk is local", hint: "", isInPlace: true as const },
+    ];
+    const meaning = { memoryMib: 1, vcpus: 1, disks: [], obstacles: [], hostNetworks: ["default"] };
+    const domains = [domain("a", { leaving: { ...LEAVING, obstacles } }), domain("b", { meaning })];
+    expect(plan(domains, { targets: [] })).toMatchObject([
+      { kind: "keep", why: "its disk is local" },
+      { kind: "keep", why: mentioning("default") },
     ]);
-    expect(plan([domain("a", { state: "off" })], { records })).toMatchObject([{ kind: "take" }]);
+    expect(() => plan(domains, { master: null })).toThrow(refusal("NOT_MASTER", "quorate status"));
+  });
+
+  it("has nothing to do for a VM that was adopted in place, until it may leave", () => {
+    const kindOf = (change: Partial<VmRecord>, more: Partial<AdoptionFacts> = {}) => {
+      const records = [{ ...HALF_ADOPTED, ...change }];
+      return plan([], { managed: ["a"], records, source: { ...host(1), records }, ...more }, ["a"])[0]?.kind;
+    };
+    const onNat = { hostNetworks: ["default"], keepsNetworks: true as const };
+    expect(
+      [{ storage: "local" as const }, { storages: ["/srv/a.qcow2"] }, onNat].map((each) => kindOf(each)),
+    ).toEqual(["done", "done", "done"]);
+    expect(kindOf(onNat, { rules: [{ vm: "a", leaveNetwork: true }] })).toBe("move");
+  });
+
+  it("takes a running VM with the name of a forgotten one while all hosts are there", () => {
+    const records = [record({ wanted: "undefined", released: { to: null } })];
+    const hosts = { ...HOSTS, nodes: [1, 2] };
+    expect(plan([domain("a")], { records })).toMatchObject([{ kind: "move" }]);
+    expect(plan([domain("a")], { records, hosts })).toMatchObject([
+      { kind: "stay", why: mentioning("node 2") },
+    ]);
+    expect(plan([domain("a", { state: "off" })], { records, hosts })).toMatchObject([{ kind: "take" }]);
   });
 
   it("moves a VM that uses its host's processor only to a host with that processor", () => {
@@ -142,12 +172,5 @@ describe("vm define", () => {
     expect(definitionToManage(domains, 1, "a")).toBe("<a/>");
     expect(() => definitionToManage(domains, 1, "b")).toThrow(refusal("MACHINE_BUSY", "repeat"));
     expect(() => definitionToManage(domains, 1, "c")).toThrow(refusal("MACHINE_UNKNOWN", "vm discover"));
-  });
-
-  it("advises an adoption only for a running domain that can be adopted", () => {
-    expect([true, false].map((can) => unmanagedError("a", can).hint.includes("vm adopt a"))).toEqual([
-      true,
-      false,
-    ]);
   });
 });

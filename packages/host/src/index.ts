@@ -61,6 +61,7 @@ export { runningTaps } from "./definition/running-nics.ts";
 export { runningChanges } from "./definition/running-changes.ts";
 export { hotpluggedDevices } from "./definition/hotplugged-devices.ts";
 export { migrationWarnings } from "./definition/migration-blockers.ts";
+export { hasEmulatedTpm } from "./definition/host-differences.ts";
 export { liveObstacles } from "./definition/migration-obstacles.ts";
 export { needsSameProcessor, runningCpu, usesHostModel } from "./definition/guest-cpu.ts";
 export { dropPriority, toolEnvironment } from "./tools/run-tool.ts";

@@ -38,6 +38,7 @@ export {
   releasedOf,
   unprotectedOf,
   type DesiredState,
+  hostNetworkNotes,
   usesLocalDisk,
 } from "./vm/lines.ts";
 export {

@@ -175,6 +175,8 @@ export type FaultKind =
   | { kind: "vm-tool"; vm: string; action: ToolAction }
   /** Another program runs a transient domain with the VM's name and another UUID. */
   | { kind: "vm-name-taken"; vm: string; node: NodeRef }
+  /** The operator starts a domain with libvirt on a forgotten VM's disk, and runs `vm adopt`. */
+  | { kind: "vm-adopt"; vm: string; node: NodeRef }
   /** The operator runs `vm release`, or `vm release --undo`. */
   | { kind: "vm-release"; vm: string; isUndo?: true }
   /** The operator runs `node reboot --all`, or cancels that. */

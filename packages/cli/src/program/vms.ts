@@ -81,7 +81,7 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
   const adopting = withNodeOptions(vm.command("adopt"), "act")
     .summary("let Quorate manage VMs without a restart")
     .description(
-      "let Quorate manage running VMs of this host without a restart, by a live migration to another host",
+      "let Quorate manage VMs of this host without a restart. One that could fail over is live-migrated to another host, and any other stays where it is",
     )
     .argument("[name...]")
     .option("--all", "all VMs that Quorate does not manage yet")

@@ -1,6 +1,7 @@
 /** The previews of actions on hosts, groups and the cluster. Those of actions on a managed VM are in `vm-previews.ts`. */
 import type { ActionPreview, NodeId } from "@quorate/contracts";
 import {
+  hostNetworkNotes,
   localTime,
   type NodeLine,
   offWarning,
@@ -132,6 +133,7 @@ function drainPreview(node: NodeId, time: string, { status, machines, plan }: Pr
     const { vm, unprotected } = line;
     if (unprotected) stuck.set(vm, "it is unprotected");
     if (usesLocalDisk(line) && !stuck.has(vm)) stuck.set(vm, "its disk is on that host only");
+    for (const note of hostNetworkNotes(line)) if (!stuck.has(vm)) stuck.set(vm, note);
   }
   const targets = new Map((plan?.placed ?? []).map(({ vm, to }) => [vm, to]));
   const leaving = here.filter(({ vm }) => !stuck.has(vm));

@@ -1,6 +1,12 @@
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { Status, VmLine, VmPlan } from "@quorate/queries";
-import { noOtherHostNotes, offerNotes, proofNeeded, replicateNotes } from "@quorate/queries/vm-texts";
+import {
+  hostNetworkNotes,
+  noOtherHostNotes,
+  offerNotes,
+  proofNeeded,
+  replicateNotes,
+} from "@quorate/queries/vm-texts";
 import { queryOf, useAnswer } from "../api.ts";
 import { sentence, timeText } from "../format.ts";
 import { Marked, type Tone } from "../mark.tsx";
@@ -39,6 +45,7 @@ export function IfItsHostFails({ line, status, hosts }: { line: VmLine; status: 
     ...line.obstacles,
     ...(answer?.left.some(({ vm }) => vm === line.vm) === true ? [] : [proofNeeded(line) ?? []].flat()),
     ...replicateNotes(line),
+    ...hostNetworkNotes(line),
     ...offerNotes(line),
     ...noOtherHostNotes(line),
     ...line.elsewhere.map((note) => `on another host: ${note}`),

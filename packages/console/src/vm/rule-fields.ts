@@ -4,11 +4,15 @@ import type { VmLine } from "@quorate/queries";
 import type { Field } from "../field.ts";
 import { timeText } from "../format.ts";
 
-type RuledVm = Pick<VmLine, "rules" | "followsTools">;
+type RuledVm = Pick<VmLine, "rules" | "followsTools" | "leavesNetworks">;
 
 /** Adds the one default that depends on the cluster's configuration. */
-export function rulesInForce({ rules, followsTools }: RuledVm): NonNullable<VmLine["rules"]> {
-  return { ...(followsTools === true && { onShutdown: "stay-off" }), ...rules };
+export function rulesInForce({ rules, followsTools, leavesNetworks }: RuledVm): NonNullable<VmLine["rules"]> {
+  return {
+    ...(followsTools === true && { onShutdown: "stay-off" }),
+    ...(leavesNetworks && { leaveNetwork: true }),
+    ...rules,
+  };
 }
 
 /** The rules that a VM's page can change, with their present values. */

@@ -217,6 +217,11 @@ export const VM_DECISIONS = {
     rule: "A VM whose disks are on one host cannot run on another.",
     otherwise: "With its disks on shared storage it could have been started on another host.",
   },
+  VM_HOST_NETWORK: {
+    weight: "important",
+    rule: "A VM on a NAT, routed or isolated libvirt network stays on its host, because another host's network of that name is a different one.",
+    otherwise: "On a bridge, or with the rule `leave_network`, it could have run on another host.",
+  },
   VM_NEEDS_HUMAN: {
     weight: "important",
     rule: "This VM is unprotected, or Quorate cannot cut it off from all of its disks and networks, so it may still run on its silent host. Somebody has to make sure that this host is off.",

@@ -16,6 +16,8 @@ export const DiscoveredDomainSchema = z.object({
       vcpus: z.int(),
       disks: z.array(z.object({ target: z.string(), kind: z.string(), source: z.string() })),
       obstacles: z.array(z.string()),
+      /** The libvirt networks that would keep it on this host. */
+      hostNetworks: z.array(z.string()).optional(),
     })
     .nullable(),
   problem: z.string().nullable(),
@@ -23,7 +25,10 @@ export const DiscoveredDomainSchema = z.object({
   /** For a running domain, what a live migration from this host requires. */
   leaving: z
     .object({
-      obstacles: z.array(z.object({ why: z.string(), hint: z.string() })),
+      /** With an obstacle that has `isInPlace`, the VM is adopted where it is. 1.1.0 leaves it alone, and prints the hint. */
+      obstacles: z.array(
+        z.object({ why: z.string(), hint: z.string(), isInPlace: z.literal(true).optional() }),
+      ),
       sameProcessor: z.boolean(),
       storages: z.array(z.string()),
     })

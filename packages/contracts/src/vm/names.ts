@@ -15,3 +15,8 @@ export function splitVmNames(text: string): string[] {
     .map((name) => name.trim())
     .filter((name) => name !== "");
 }
+
+/** 1.1.0 rejects a whole report or file that has any other name. */
+export function isAsciiName(name: string): boolean {
+  return /^\p{ASCII}*$/u.test(name);
+}

@@ -1,12 +1,15 @@
 import { VmIdSchema } from "./record.ts";
 import type { VmReport } from "../messages/vm.ts";
 import { printable } from "../util/printable.ts";
+import { isAsciiName } from "./names.ts";
 
 /** The running domains that are not reported as instances. Consent to the end of a namesake must not cover the VM. */
-export function otherDomains({ namesakes = [], unmanaged = [] }: VmReport): string[] {
+export function otherDomains({ namesakes = [], unmanaged = [], copies }: VmReport): string[] {
+  const isReported = (name: string) =>
+    isAsciiName(name) ? VmIdSchema.safeParse(name).success : copies.some(({ vm }) => vm === name);
   return [
     ...namesakes.map((name) => `${name} (unmanaged)`),
-    ...unmanaged.flatMap(({ domain }) => (VmIdSchema.safeParse(domain).success ? [] : printable(domain))),
+    ...unmanaged.flatMap(({ domain }) => (isReported(domain) ? [] : printable(domain))),
   ];
 }
 

@@ -5,8 +5,12 @@ import { NodeIdSchema } from "../cluster-config.ts";
 import { MoveMarkSchema } from "./balancing.ts";
 import { DiskDoubtsSchema } from "./disk-doubts.ts";
 
-/** A VM's name in libvirt. */
-export const VmIdSchema = z.string().regex(/^[A-Za-z0-9](?:[A-Za-z0-9_.+ -]{0,61}[A-Za-z0-9_.+-])?$/);
+/** An ASCII letter or digit, or any visible character beyond ASCII. None of these means anything to a shell, XML or virsh. */
+const LETTER = String.raw`[A-Za-z0-9]|[^\p{ASCII}\p{C}\p{Z}]`;
+const VM_NAME = new RegExp(`^(?:${LETTER})(?:(?:${LETTER}|[_.+ -]){0,61}(?:${LETTER}|[_.+-]))?$`, "u");
+
+/** A VM's name in libvirt. The API's document gets no pattern, because many clients cannot compile `\p`. */
+export const VmIdSchema = z.string().refine((name) => VM_NAME.test(name), "Invalid name of a VM");
 export type VmId = z.infer<typeof VmIdSchema>;
 
 /**
@@ -86,6 +90,10 @@ export const VmRecordSchema = z.object({
   storage: z.enum(["shared", "local"]),
   /** The sorted names of the storages that the VM's disks need. */
   storages: z.array(z.string()),
+  /** The libvirt networks in the definition that each host has for itself. 1.1.0 drops this and the next field. */
+  hostNetworks: z.array(z.string()).optional(),
+  /** Such networks keep the VM on its host by default. A VM from 1.1.0 lacks this, so that it keeps its failover. */
+  keepsNetworks: z.literal(true).optional(),
   /**
    * The host-local overlay file that the guest has written to since a snapshot of a shared disk was taken. Starting the
    * VM from the shared disk would lose those writes. Null or missing means that there is none.

@@ -190,4 +190,16 @@ export const VM_RULES = {
     help: "return it to a preferred host that is back",
     label: "Returns there",
   },
+  leaveNetwork: {
+    key: "leave_network",
+    type: { kind: "boolean" },
+    default: false,
+    defaultDescription: "no; yes for a VM that was defined while a host ran 1.1.0",
+    description:
+      "Whether a VM on a NAT, routed or isolated libvirt network may run on other hosts. Without this it is neither moved nor restarted elsewhere.",
+    tradeOff:
+      "Another host's network of that name is a different network. The guest loses its connections there, and the VMs that stay behind.",
+    help: "let it leave its host's NAT or isolated network",
+    label: "May leave its host's network",
+  },
 } as const satisfies Record<string, VmRuleDeclaration>;

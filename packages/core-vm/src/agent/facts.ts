@@ -55,6 +55,8 @@ export interface VmFacts {
   runsOnUnder: PlacementName | null;
   /** The host was, or may have been, out of the view since the instance was last confirmed. */
   wasOut: boolean;
+  /** The instance was adopted under the name of an earlier VM, and no master has given an order for it yet. */
+  isNewSuccessor?: boolean;
   /** The term in which `wasOut` became true. Null if `wasOut` is false or the term is unknown. */
   outInTerm: number | null;
   /** The latest time until which the gate may be open. It is 0 once the gate was read back as closed. */

@@ -53,6 +53,7 @@ import {
 } from "@quorate/core-step";
 import { retainedIncomingOrders, takeProgress } from "./migration.ts";
 import { adoptDomain, mayRunUnplaced } from "./unmanaged.ts";
+import { adoptAsSuccessor, isForPredecessor } from "./adoption.ts";
 
 /**
  * A new record, or new settings for an existing one. It comes from an operator's command or from a VM found on its
@@ -60,7 +61,7 @@ import { adoptDomain, mayRunUnplaced } from "./unmanaged.ts";
  */
 interface Definition {
   record: Omit<VmRecord, "placement" | "revision" | "released" | "started">;
-  /** The last record of another host that has given the VM up. The new record succeeds it. */
+  /** The last record of a VM that was given up, on another host unless `running` is set. The new record succeeds it. */
   after?: VmRecord | null;
   /** What the VM runs with, if it is already running here and was started outside Quorate. */
   running?: NonNullable<VmRecord["started"]>;
@@ -275,6 +276,7 @@ function takeAssignment(context: VmContext, assignment: VmAssignment): void {
   if (assignment.orders.length === 0) state.lastReport = null;
   const orders = retainedIncomingOrders(state);
   for (const order of assignment.orders) {
+    if (isForPredecessor(state, order)) continue;
     const known = state.orders[order.vm];
     let notBeforeUs = nowUs;
     if (order.kind === "run") {
@@ -287,6 +289,7 @@ function takeAssignment(context: VmContext, assignment: VmAssignment): void {
       state.instancesStale = true;
     orders[order.vm] = { order, notBeforeUs };
     const facts = factsFor(state, order.vm);
+    if (facts.isNewSuccessor === true) facts.isNewSuccessor = false;
     if (order.kind === "destroy") {
       if (order.forget && facts.instance === null && facts.record?.released !== null) facts.record = null;
       continue;
@@ -314,6 +317,8 @@ function define(context: VmContext, { record: requested, after = null, running }
   const { state } = context;
   const facts = factsFor(state, requested.vm);
   const { record } = facts;
+  if (after !== null && running !== undefined)
+    return adoptAsSuccessor(context, { ...requested, started: running }, after);
   if (after !== null) {
     if (!maySucceed(context, facts, after)) return;
     // The record reuses the released placement, under which nothing starts again. It thus outranks the other host's

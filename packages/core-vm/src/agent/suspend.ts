@@ -82,8 +82,9 @@ export function suspendToRegister(context: VmContext, facts: VmFacts): void {
  * this host's lease. That is safe because it is not gated, so no master starts it elsewhere until this host is proven
  * off.
  */
-function isJustTaken({ state, nowUs }: VmContext, { vm, record, wasOut }: VmFacts): boolean {
-  if (record === null || !samePlacement(record.placement, FIRST_PLACEMENT)) return false;
+function isJustTaken({ state, nowUs }: VmContext, { vm, record, wasOut, isNewSuccessor }: VmFacts): boolean {
+  if (record === null || !(isNewSuccessor === true || samePlacement(record.placement, FIRST_PLACEMENT)))
+    return false;
   const isUnheld = record.started?.gated === false && !wasOut;
   return isUnheld && state.orders[vm] === undefined && leaseVerdict(state, nowUs) === "yes";
 }

@@ -1,20 +1,26 @@
-/** `vm adopt` (ADR 44): which domains of a host are adopted, how, and why the others are not. */
+/** `vm adopt` (ADR 44 and 116): which domains of a host are adopted, how, and why the others are not. */
 import {
   type DiscoveredDomain,
+  hostNetworksText,
+  gainsByMigration,
   lackText,
+  newestRecordOf,
   type NodeId,
   type Processor,
   processorDifference,
   QuorateError,
   quotedForShell,
-  UNGATED_PROCESS_NOTE,
   type UnmetRequirement,
   type VmId,
   type VmRecord,
   type VmReport,
+  type VmRules,
 } from "@quorate/contracts";
 import type { Arrival, PlanArrival } from "../planner/plan-arrival.ts";
 import { unknownDomain } from "./unmanaged-domain.ts";
+import { objectionToReuse } from "./reused-name.ts";
+import { type HostVersions } from "./view.ts";
+import { objectionToName } from "./taken.ts";
 
 export interface AdoptionHost {
   readonly node: NodeId;
@@ -24,13 +30,15 @@ export interface AdoptionHost {
 
 export interface AdoptionFacts {
   /** The host whose domains are adopted, and what it reports about its managed VMs. */
-  readonly source: AdoptionHost & Pick<VmReport, "records" | "hostCpuVms">;
+  readonly source: AdoptionHost & Pick<VmReport, "records" | "hostCpuVms" | "migrationBlockers">;
   /** The other hosts that have listed their domains. */
   readonly targets: readonly AdoptionHost[];
   readonly master: NodeId | null;
   /** The managed VMs, and the records that all hosts report. */
   readonly managed: readonly VmId[];
   readonly records: readonly VmRecord[];
+  readonly rules: readonly VmRules[] | undefined;
+  readonly hosts: HostVersions;
   /** What hosts lack to run a domain, by its name. */
   readonly lacks: ReadonlyMap<string, readonly UnmetRequirement[]>;
 }
@@ -43,8 +51,17 @@ interface Refusal {
   readonly awaitsReports?: boolean;
 }
 
-/** `take`: it is off, and is adopted as it is. `move`: it is live-migrated. `done`: it is managed already. */
-type Method = { readonly kind: "take" | "done" } | { readonly kind: "move"; readonly to: NodeId } | Refusal;
+/**
+ * - `take`: it is off, and is adopted as it is.
+ * - `keep`: it runs on in its process, on its host.
+ * - `move`: it is live-migrated.
+ * - `done`: it is managed already.
+ */
+type Method =
+  | { readonly kind: "take" | "done" }
+  | { readonly kind: "keep"; readonly why: string }
+  | { readonly kind: "move"; readonly to: NodeId }
+  | Refusal;
 
 /** `domain` is null if the VM is defined in Quorate already. */
 export type AdoptionStep = { readonly vm: string; readonly domain: DiscoveredDomain | null } & Method;
@@ -69,7 +86,9 @@ interface Needs extends Pick<Arrival, "vm" | "memoryMib" | "vcpus" | "storages">
 export function* planAdoption(facts: AdoptionFacts, names: readonly string[]): AsksMaster<AdoptionStep[]> {
   const { source } = facts;
   const domains = new Map(source.domains.map((domain) => [domain.name, domain]));
-  const begun = new Map(source.records.filter(isHalfAdopted).map((record) => [record.vm, record]));
+  const begun = new Map(
+    source.records.filter((record) => awaitsMigration(facts, record)).map((record) => [record.vm, record]),
+  );
   const loads = facts.targets.map(loadOf);
   const steps: AdoptionStep[] = [];
   for (const vm of new Set(names.length > 0 ? names : [...domains.keys(), ...begun.keys()].sort())) {
@@ -98,17 +117,29 @@ function* planDomain(
   const name = quotedForShell(vm);
   if (problem !== null || meaning === null)
     return stay(problem ?? "its definition cannot be read", `See: virsh dumpxml ${name}`);
+  const ofName = objectionToName(facts.hosts, vm);
+  if (ofName !== null) return stay(ofName.message, ofName.hint);
   if (state === "off") return { kind: "take" };
   if (state !== "running") return stay(`it is ${state}`, `virsh resume ${name}, then try again.`);
-  if (facts.records.some((record) => record.vm === vm && record.wanted === "undefined"))
-    return stay(
-      "a VM of this name was released or forgotten, so it can be adopted only while it is off",
-      `virsh shutdown ${name}, and when it is off: quorate vm adopt ${name} && quorate vm start ${name}`,
-    );
   if (leaving === undefined) return stay("it has just ended", `Try again: quorate vm adopt ${name}`);
+  const earlier = newestRecordOf(facts.records.flatMap((record) => (record.vm === vm ? { record } : [])));
+  const objection = earlier === undefined ? null : objectionToReuse(facts.hosts, earlier.record);
+  if (objection !== null) return stay(objection.message, objection.hint);
+  if (facts.master === null) throw noMaster();
+  const reasons = [
+    ...leaving.obstacles.flatMap(({ why, isInPlace }) => (isInPlace === true ? why : [])),
+    ...(meaning.hostNetworks === undefined ? [] : [hostNetworksText(meaning.hostNetworks)]),
+  ];
+  if (reasons.length > 0) return { kind: "keep", why: reasons.join("; ") };
   const [first] = leaving.obstacles;
   if (first !== undefined) return stay(leaving.obstacles.map(({ why }) => why).join("; "), first.hint);
   return yield* planMigration(facts, loads, { vm, ...meaning, ...leaving });
+}
+
+/** The host could not confirm the VM's placement either, and would pause it. */
+function noMaster(): QuorateError {
+  const message = "There is no master at present, so no running VM can be adopted.";
+  return new QuorateError("NOT_MASTER", message, "See: quorate status");
 }
 
 /** Adds the VM to the load of the host that it gets. */
@@ -116,7 +147,10 @@ function* planMigration(facts: AdoptionFacts, loads: readonly Load[], needs: Nee
   const { source, targets, master } = facts;
   const { vm, memoryMib, vcpus, storages, sameProcessor } = needs;
   const name = quotedForShell(vm);
-  const retry = `Try again later (quorate vm adopt ${name}), or restart it: virsh shutdown ${name}, then: quorate vm define --domain ${name}`;
+  const restart = facts.managed.includes(vm)
+    ? `quorate vm restart ${name}`
+    : `virsh shutdown ${name}, then: quorate vm define --domain ${name}`;
+  const retry = `Try again later (quorate vm adopt ${name}), or restart it: ${restart}`;
   const fitting = targets
     .filter(({ processor }) => !sameProcessor || processorDifference(source.processor, processor) === null)
     .map(({ node }) => node);
@@ -127,12 +161,7 @@ function* planMigration(facts: AdoptionFacts, loads: readonly Load[], needs: Nee
   const missing = [...new Set(fitting.flatMap(lacksOf))];
   if (hosts.length === 0 && missing[0] !== undefined)
     return stay(missing.map(lackText).join("; "), missing[0].remedy);
-  if (master === null)
-    throw new QuorateError(
-      "NOT_MASTER",
-      "There is no master at present, so no VM can be moved.",
-      "See: quorate status",
-    );
+  if (master === null) throw noMaster();
   const arrival = {
     vm,
     from: source.node,
@@ -167,13 +196,17 @@ function loadOf({ node, domains }: AdoptionHost): Load {
   };
 }
 
-function isAdopted({ managed, records }: AdoptionFacts, vm: string): boolean {
-  return managed.includes(vm) && !records.some((record) => record.vm === vm && isHalfAdopted(record));
+function isAdopted(facts: AdoptionFacts, vm: string): boolean {
+  const { managed, records } = facts;
+  return (
+    managed.includes(vm) && !records.some((record) => record.vm === vm && awaitsMigration(facts, record))
+  );
 }
 
-/** An interrupted adoption has defined the VM but not migrated it, so it still runs in the process that libvirt started. */
-function isHalfAdopted({ started, released, wanted }: VmRecord): boolean {
-  return started?.given?.includes(UNGATED_PROCESS_NOTE) === true && released === null && wanted === "running";
+/** The adoption was interrupted, or what kept the VM in place has gone since. */
+function awaitsMigration({ rules, source }: AdoptionFacts, record: VmRecord): boolean {
+  const isBlocked = source.migrationBlockers?.some(({ vm }) => vm === record.vm) === true;
+  return record.wanted === "running" && !isBlocked && gainsByMigration(record, rules);
 }
 
 /** What the plan says about a VM of host `node`: its `line` in the command's list, and the sentence of a preview. */
@@ -186,6 +219,11 @@ export function adoptionSentences(step: AdoptionStep, node: NodeId): { line: str
       return {
         line: `${vm}: off; is taken over as it is`,
         preview: `Quorate manages ${vm} from now on. It stays off until it is started.`,
+      };
+    case "keep":
+      return {
+        line: `${vm}: running; is taken over where it is, because ${step.why}`,
+        preview: `Quorate manages ${vm} from now on. It keeps running on node ${node}, because ${step.why}.`,
       };
     case "move":
       return {

@@ -10,7 +10,7 @@ import {
 import { afterCreation, definitionSerial, failoverAfterDefinition, type VmSettings } from "../desired.ts";
 import { entryWith } from "./plan.ts";
 import { type Comparisons, refuseResources, refuseTaken, refuseUnmanagedElsewhere } from "./taken.ts";
-import { basisIn, type CommandView, findManaged } from "./view.ts";
+import { basisIn, type CommandView, findManaged, networkDefault } from "./view.ts";
 
 /** The fields of a record that follow from its definition. */
 export type DerivedSettings = Omit<VmSettings, "vm" | "prio" | "wanted">;
@@ -52,7 +52,7 @@ export function planDefine(view: CommandView, facts: DefinitionFacts, request: D
     const replaces = refuseTaken(view, vm, others);
     const policies = { prio: prio ?? 0, wanted: wanted ?? ("running" as const), ...restored };
     const firstNode = request.anywhere === true ? undefined : node;
-    const settings = { vm, ...derived, ...policies, firstNode };
+    const settings = { vm, ...derived, ...policies, ...networkDefault(view), firstNode };
     return { ...afterCreation(stored, desired, { by, settings, node, replaces }), definedFrom };
   }
   if (restored !== undefined)

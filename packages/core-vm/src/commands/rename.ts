@@ -62,7 +62,13 @@ export function planRename(view: CommandView, facts: RenameFacts, request: Renam
   const replaces = [vm, ...refuseTaken(view, to, renamed.others, vm)];
   const { prio, move, relocateAfterMs, mayBeStale, chosenImages, overlayDirectories, formerImages } =
     old.record;
-  const kept = { prio, move, relocateAfterMs, lastRun: lastRunIn(old) };
+  const kept = {
+    prio,
+    move,
+    relocateAfterMs,
+    keepsNetworks: old.record.keepsNetworks,
+    lastRun: lastRunIn(old),
+  };
   const images = { mayBeStale, chosenImages, overlayDirectories, formerImages };
   const settings = { vm: to, ...renamed.derived, wanted: "stopped" as const, ...kept, ...images };
   const { stored, desired } = basisIn(view, to);

@@ -1,9 +1,17 @@
 /** What keeps a definition from using a name, a UUID, a MAC address or a disk. `vm define` and `vm rename` share it. */
-import { QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
+import { isAsciiName, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { waitingSuccessors } from "../forgotten.ts";
 import { runsHandedBack } from "../placement.ts";
-import { basisIn, type CommandView, isInView, isShuttingDown, unmanagedHosts } from "./view.ts";
+import {
+  basisIn,
+  type CommandView,
+  type HostVersions,
+  isInView,
+  isShuttingDown,
+  needOfAllHosts,
+  unmanagedHosts,
+} from "./view.ts";
 
 /** Another VM, compared with the new definition. */
 export interface ComparedVm extends StoredRecord {
@@ -27,10 +35,21 @@ export interface Comparisons {
  * rename, `renamed` is the VM's old name.
  */
 export function refuseTaken(view: CommandView, vm: VmId, others: Comparisons, renamed?: VmId): VmId[] {
+  refuseNewName(view, vm);
   refuseUnmanagedElsewhere(view, vm);
   const { current } = basisIn(view, vm);
   if (current !== undefined) refuseName(view, current, renamed);
   return refuseResources(view, others);
+}
+
+/** Returns why the cluster cannot have a VM of this name yet, or null. */
+export function objectionToName(hosts: HostVersions, vm: VmId): QuorateError | null {
+  return isAsciiName(vm) ? null : needOfAllHosts(hosts, "A new VM whose name is not ASCII");
+}
+
+export function refuseNewName(hosts: HostVersions, vm: VmId): void {
+  const objection = objectionToName(hosts, vm);
+  if (objection !== null) throw objection;
 }
 
 function refuseName(view: CommandView, current: StoredRecord, renamed: VmId | undefined): void {

@@ -20,13 +20,11 @@ export function unknownDomain(node: NodeId, name: string, hint: string): Quorate
 }
 
 /** The refusal of a new VM under whose name a domain runs on this host. */
-export function unmanagedError(vm: string, canBeAdopted: boolean): QuorateError {
+export function unmanagedError(vm: string): QuorateError {
   const name = quotedForShell(vm);
   return new QuorateError(
     "MACHINE_BUSY",
     `${vm} runs here, but was not started by Quorate, which therefore cannot cut it off.`,
-    canBeAdopted
-      ? `To manage it without a restart: quorate vm adopt ${name}. Or shut it down (virsh shutdown ${name}) and define it again; then it is started.`
-      : `Shut it down (virsh shutdown ${name}) and define it again; then it is started.`,
+    `To manage it without a restart: quorate vm adopt ${name}. Or shut it down (virsh shutdown ${name}) and define it again; then it is started.`,
   );
 }

@@ -1,5 +1,15 @@
 /** What a command is decided from (ADR 112). The failover-actuator and the simulator build it in the same way. */
-import { type DesiredVm, type NodeId, QuorateError, type VmId, type VmReport } from "@quorate/contracts";
+import {
+  type DesiredVm,
+  hasSafeDefaults,
+  isPreviousRelease,
+  type NodeId,
+  nodesText,
+  QuorateError,
+  type VmId,
+  type VmRecord,
+  type VmReport,
+} from "@quorate/contracts";
 import type { DesiredVms, StoredRecord } from "../cluster/cluster-vms.ts";
 import { desiredOf, withDesired } from "../desired.ts";
 import type { VmsLoop } from "../loop.ts";
@@ -10,7 +20,7 @@ export interface CommandView {
   readonly nodes: readonly NodeId[];
   /** Undefined until the first quorum status. */
   readonly members: readonly NodeId[] | undefined;
-  readonly reports: readonly Pick<VmReport, "node" | "copies">[];
+  readonly reports: readonly Pick<VmReport, "node" | "copies" | "features">[];
   readonly desired: DesiredVms;
   readonly followsTools: boolean;
   /** The newest record of the VM on any host's disk. */
@@ -63,6 +73,35 @@ export function requireManaged(view: CommandView, vm: VmId): StoredRecord {
   const current = findManaged(view, vm);
   if (current === undefined) throw unknownVm(vm);
   return current;
+}
+
+/** The default of `leave_network` for a new VM. A master with 1.1.0 would move the VM whatever its record says. */
+export function networkDefault({
+  nodes,
+  reports,
+}: Pick<CommandView, "nodes" | "reports">): Pick<VmRecord, "keepsNetworks"> {
+  const hasOlderHost = reports.some((report) => nodes.includes(report.node) && isPreviousRelease(report));
+  return { keepsNetworks: hasOlderHost ? undefined : true };
+}
+
+export interface HostVersions extends Pick<CommandView, "nodes" | "members"> {
+  readonly reports: readonly Pick<VmReport, "node" | "features">[];
+}
+
+/** Returns the refusal of `what` while a host is away or runs 1.1.0, or null. */
+export function needOfAllHosts({ nodes, members, reports }: HostVersions, what: string): QuorateError | null {
+  const reportOf = (node: NodeId) => reports.find((each) => each.node === node);
+  const away = nodes.filter((node) => members?.includes(node) !== true || reportOf(node) === undefined);
+  const older = nodes.filter((node) => !hasSafeDefaults(reportOf(node)));
+  if (away.length > 0)
+    return new QuorateError(
+      "MACHINE_BUSY",
+      `${what} needs all hosts, and ${nodesText(away)} ${away.length === 1 ? "is" : "are"} away.`,
+      "Bring all hosts back, and try again. See: quorate status",
+    );
+  if (older.length === 0) return null;
+  const message = `${what} needs a newer version of Quorate on ${nodesText(older)}.`;
+  return new QuorateError("UNSAFE", message, "Upgrade all hosts first. See: quorate upgrade --help");
 }
 
 export function unknownVm(vm: VmId): QuorateError {

@@ -28,6 +28,7 @@ import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { RETRY_MOST_US } from "./states/placed.ts";
 import { lacksReplicationLink, waitsForBridge } from "./unreachable.ts";
 import { changeState } from "./vm-state.ts";
+import { whyKeptByNetwork } from "./host-networks.ts";
 
 const MOVE_REQUEST_TOKENS = 2;
 
@@ -225,6 +226,8 @@ function whyNotMoved(
   const { policy } = context.state.config;
   if (isOutsideHosts(policy, entry.vm, to))
     return `its rule \`hosts\` allows only node ${rulesOf(policy.rules, entry.vm)?.hosts?.join(", node ")}`;
+  const kept = whyKeptByNetwork(context, record);
+  if (kept !== null) return kept;
   if (runsOnLocalDisk(record))
     return (record.snapshot ?? null) === null
       ? "its disk is on its host only"

@@ -8,6 +8,7 @@ import { candidateNodes, isFreeBut, lacksStorage, lacksWatchdog, planFor, planVm
 import { instanceAt, isBackSoon, isFenced, isLeaving, isSameInstance, managedVms } from "./queries.ts";
 import type { OwnedEntry, RelocatorContext, VmEntry } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
+import { staysOnNetwork } from "./host-networks.ts";
 
 export function goesLive(entry: VmEntry, record: VmRecord): boolean {
   return record.move !== "restart" && !entry.moveBroken;
@@ -70,6 +71,7 @@ function leavingWith(
       entry.state.owner === state.owner && entry.state.name !== "migrating" && wanted === "running";
     if (!leaves || entry.vm === vm || !isWanted(entry.vm)) return [];
     if (runsOnLocalDisk(newest.record) || unprotected !== undefined) return [];
+    if (staysOnNetwork(context, newest.record)) return [];
     const needsLive = (move ?? "live") === "live";
     if (needsLive && whyNotMigratable(context, entry) !== null) return [];
     const companion = planVmOf(context, entry, newest);
@@ -90,6 +92,7 @@ export function canReceive(
 }
 
 export function isMovable(context: RelocatorContext, entry: OwnedEntry, record: VmRecord): boolean {
+  if (staysOnNetwork(context, record)) return false;
   return !runsOnLocalDisk(record) && record.unprotected === undefined && isRunning(context, entry, record);
 }
 
@@ -102,7 +105,8 @@ export function isMovablePaused(context: RelocatorContext, entry: OwnedEntry, re
   if (!isSameInstance(instance, entry.placement) || !instance.confirmed || instance.held !== true)
     return false;
   if (instance.pausedBy !== undefined || instance.condition !== undefined) return false;
-  if (record.wanted !== "running" || record.move === "restart") return false;
+  if (record.wanted !== "running" || record.move === "restart" || staysOnNetwork(context, record))
+    return false;
   if (runsOnLocalDisk(record) || record.unprotected !== undefined) return false;
   const { owner } = entry.state;
   return context.quorumStatus.members.includes(owner) && !isBackSoon(context, owner);

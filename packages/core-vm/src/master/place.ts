@@ -47,6 +47,7 @@ import { waitFor, waitForHolders, waitForDiskHost, waitForReturn, waitForToolHos
 import { reliesOnWatchdog, nameOf, runningSize, runsHandedBack } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
 import { changeState, migrationOf, restartOf } from "./vm-state.ts";
+import { hostNetworkReason, networkHostOf } from "./host-networks.ts";
 
 /** While VMs wait for their start order, one that fits nowhere causes a new plan of them all only this often. */
 const REPLAN_US = 2_000_000;
@@ -189,6 +190,11 @@ function mayBePlaced(context: RelocatorContext, entry: VmEntry, newest: StoredRe
     waitForDiskHost(context, vm, newest.node);
     return false;
   }
+  const home = newest.record.hold === undefined ? networkHostOf(context, newest) : null;
+  if (home !== null && (!context.quorumStatus.members.includes(home) || isLeaving(context, home))) {
+    block(context, vm, "VM_HOST_NETWORK", hostNetworkReason(newest.record, home).message, home);
+    return false;
+  }
   // The newest record may be that of a host to which the VM was migrating, so the owner's own record is preferred.
   const own =
     entry.state.owner === null ? undefined : context.known.at.get(entry.state.owner)?.records.get(vm);
@@ -287,7 +293,8 @@ export function planVmOf(
       !lacksNetwork(context, node, entry),
   );
   const isBound = record.storage === "local" || record.onlyByTool === true;
-  const only = isBound ? reach.filter((node) => node === newest.node) : reach;
+  const home = isBound ? newest.node : networkHostOf(context, newest);
+  const only = home === null ? reach : reach.filter((node) => node === home);
   // A live migration carries over the memory and CPUs that were added at run time; a restart does not.
   const isLive =
     !isRestart &&
@@ -377,6 +384,8 @@ export function explainNoHost(context: RelocatorContext, vm: VmId, message: stri
   const record = newestRecord(context, vm)?.record;
   const noCopy = record === undefined ? null : whyNoCopy(context, record);
   if (noCopy !== null) return ["VM_NO_CURRENT_COPY", noCopy];
+  const stored = newestRecord(context, vm);
+  const home = stored === null || stored.record.storage === "local" ? null : networkHostOf(context, stored);
   const copyless = candidates.filter((node) => record !== undefined && lacksCopy(context, node, record));
   const without = candidates.filter(
     (node) => record !== undefined && !copyless.includes(node) && lacksStorage(context, node, record),
@@ -394,6 +403,7 @@ export function explainNoHost(context: RelocatorContext, vm: VmId, message: stri
     ...diskless.map((node) => `The disk of node ${node} is not writable.`),
     ...members.filter((node) => isLeaving(context, node)).map((node) => `Node ${node} is being stopped.`),
     ...unwatched.map((node) => `Node ${node} lacks the watchdog that it needs.`),
+    ...(stored === null || home === null ? [] : [hostNetworkReason(stored.record, home).message]),
   ];
   return ["VM_NO_ROOM", [message, ...notes].join(" ")];
 }

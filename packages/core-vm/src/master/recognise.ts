@@ -2,6 +2,7 @@ import {
   comparePlacements,
   compareViews,
   type InstanceReport,
+  isAdoptedProcess,
   type NodeId,
   type PlacementName,
   type VmId,
@@ -31,6 +32,7 @@ import { sourceOfEndingMove, takeOverMove } from "./migration-takeover.ts";
 export function recognise(context: RelocatorContext): void {
   const { masterState } = context;
   for (const vm of knownVms(context)) {
+    dropPredecessor(context, vm);
     if (masterState.table[vm] !== undefined) continue;
     const found = findOwner(context, vm);
     if (found === null) continue;
@@ -45,6 +47,22 @@ export function recognise(context: RelocatorContext): void {
     });
     takeOverMove(context, entry);
   }
+}
+
+/** Removes a forgotten VM from the table once a running domain has been adopted under its name (ADR 116). */
+function dropPredecessor(context: RelocatorContext, vm: VmId): void {
+  const [entry, record] = [context.masterState.table[vm], newestRecord(context, vm)?.record];
+  if (entry === undefined || record === undefined) return;
+  if (record.wanted === "undefined") entry.isForgotten = true;
+  else if (isAdoptedProcess(record) && isOfSuccessor(entry, record.placement))
+    delete context.masterState.table[vm];
+  else if (entry.isForgotten === true) entry.isForgotten = false;
+}
+
+/** The entry has a later placement than the earlier VM's record if that VM was stopped before its last start. */
+function isOfSuccessor(entry: VmEntry, placement: PlacementName): boolean {
+  const order = comparePlacements(placement, entry.placement);
+  return order > 0 || (order < 0 && entry.isForgotten === true && entry.state.owner === null);
 }
 
 export function entryOf(vm: VmId, owner: NodeId | null, placement: PlacementName): VmEntry {

@@ -103,6 +103,8 @@ export interface VmEntry {
   backupWait?: string | undefined;
   /** Whether this master has seen the VM stopped since its last placement, so that its next start is an operator's. */
   wasStopped?: boolean;
+  /** The VM was forgotten or released as of the last pass. */
+  isForgotten?: boolean;
   givenAtUs: number;
   /** The owner must not start the VM before this time, on the master's clock. */
   notBeforeUs: number;

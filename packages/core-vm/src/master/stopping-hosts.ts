@@ -17,6 +17,7 @@ import {
 import { runsOnLocalDisk, reliesOnWatchdog } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
 import { changeState } from "./vm-state.ts";
+import { staysOnNetwork, whyKeptByNetwork } from "./host-networks.ts";
 
 /** For this many tokens another host may still become able to take the VM, even if all hosts have reported. */
 const OTHER_HOST_WAIT_TOKENS = 3;
@@ -101,6 +102,7 @@ function whyNotLive(context: RelocatorContext, entry: OwnedEntry, newest: Stored
   const { vm } = entry;
   if (isClusterStopping(context)) return "the whole cluster is being shut down";
   if (runsOnLocalDisk(newest.record)) return "its disk is on that host only";
+  if (staysOnNetwork(context, newest.record)) return whyKeptByNetwork(context, newest.record);
   if (
     newest.record.move === "restart" &&
     (context.quorumStatus.disarmed || isBackSoon(context, entry.state.owner))

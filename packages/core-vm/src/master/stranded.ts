@@ -10,6 +10,7 @@ import { managedVms, instanceAt, isFenced, isSameInstance } from "./queries.ts";
 import { STORAGE_KNOWN_US } from "../agent/storage-watch.ts";
 import { isOverdue, isWithoutRingZero } from "./unreachable.ts";
 import { changeState, restartOf } from "./vm-state.ts";
+import { staysOnNetwork } from "./host-networks.ts";
 
 /**
  * Each stranded VM is destroyed on its host, and is placed like any other once that host has stored the placement as
@@ -71,7 +72,8 @@ function isStranded(context: RelocatorContext, entry: VmEntry, { record }: Store
   const { vm, placement } = entry;
   const { name, owner } = entry.state;
   if (owner === null || isFenced(context, owner)) return false;
-  if (record.wanted !== "running" || record.storage === "local") return false;
+  if (record.wanted !== "running" || record.storage === "local" || staysOnNetwork(context, record))
+    return false;
   if (name === "stranded") return true;
   const instance = instanceAt(context, owner, vm);
   // A VM that was paused outside Quorate is left alone, because a backup may be copying its disk.

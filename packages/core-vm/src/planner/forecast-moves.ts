@@ -3,6 +3,7 @@ import { runsOnLocalDisk } from "../placement.ts";
 import { beginMoves } from "../master/begin-moves.ts";
 import { forecastContext } from "../master/queries.ts";
 import type { ActiveMasterState, RelocatorContext } from "../master/state.ts";
+import { hostNetworkReason, staysOnNetwork } from "../master/host-networks.ts";
 
 /** Runs the real `beginMoves` on a copy of the master's state, in which the hosts in `drained` are drained. */
 export function forecastMoves(
@@ -31,9 +32,12 @@ export function forecastMoves(
   return context;
 }
 
-export function whyStays({ known, state }: RelocatorContext, vm: VmId, node: NodeId): Reason {
+export function whyStays(context: RelocatorContext, vm: VmId, node: NodeId): Reason {
+  const { known, state } = context;
   const record = known.newest.get(vm)?.record;
   const isLocal = record !== undefined && runsOnLocalDisk(record);
+  if (record !== undefined && !isLocal && staysOnNetwork(context, record))
+    return hostNetworkReason(record, node);
   const now = known.marks.has(vm) ? "while it is unprotected" : "at present";
   const why = isLocal ? `The disk of ${vm} is on node ${node} only` : `${vm} cannot be live-migrated ${now}`;
   return state.blocked[vm] ?? { code: isLocal ? "VM_LOCAL_STORAGE" : "VM_MOVE_WAITS", message: `${why}.` };

@@ -7,6 +7,7 @@ import { objectionsWithoutOwnHost, type PlanNode, type PlanVm } from "./planner.
 import type { RelocatorContext } from "../master/state.ts";
 import { managedVms } from "../master/queries.ts";
 import { managedAmong, type VmSelection } from "../master/query-context.ts";
+import { staysOnNetwork } from "../master/host-networks.ts";
 
 const HOSTS_TRIED_FIRST = 3;
 
@@ -20,6 +21,7 @@ export function vmsWithoutOtherHost(
   context: RelocatorContext,
   vms: VmSelection,
 ): { why: string; lacksRoom: boolean; remedy?: string; vms: VmId[] }[] {
+  const isChecked = (each: Managed) => mayNeedOtherHost(context, each);
   const selected = managedAmong(context, vms).filter(isChecked);
   if (selected.length === 0) return [];
   const [candidates, fixed] = [candidateNodes(context), fixedVms(context, [])];
@@ -56,7 +58,8 @@ export function vmsWithoutOtherHost(
 }
 
 /** A VM that is migrating has another host already. */
-function isChecked({ entry, newest: { record } }: Managed): boolean {
+function mayNeedOtherHost(context: RelocatorContext, { entry, newest: { record } }: Managed): boolean {
+  if (staysOnNetwork(context, record)) return false;
   return record.wanted !== "undefined" && record.storage !== "local" && entry.state.name !== "migrating";
 }
 

@@ -1,8 +1,8 @@
 /** The corrections that a host makes to its own records, because what a definition allows depends on the configuration. */
-import { type VmRecord } from "@quorate/contracts";
+import { isSameJson, type VmRecord } from "@quorate/contracts";
 import type { VmHostInput } from "../agent/step.ts";
 
-type Relocatability = Pick<VmRecord, "storage" | "gated" | "fencedByStorage" | "snapshot">;
+type Relocatability = Pick<VmRecord, "storage" | "gated" | "fencedByStorage" | "snapshot" | "hostNetworks">;
 
 /** Whether this host may write the record: the VM was neither forgotten nor handed over to another host. */
 export function isCorrectable({ wanted, released }: VmRecord): boolean {
@@ -14,6 +14,7 @@ export function correctionOf(record: VmRecord, relocatability: Relocatability): 
   const agrees =
     relocatability.storage === record.storage &&
     relocatability.gated === record.gated &&
+    isSameJson(relocatability.hostNetworks ?? [], record.hostNetworks ?? []) &&
     (relocatability.fencedByStorage !== true || record.fencedByStorage === true);
   return agrees ? null : relocatability;
 }

@@ -3,6 +3,7 @@ import { printable } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
 import { child, children, targetOf } from "./disk-layers.ts";
 import { networkNotes } from "./libvirt-networks.ts";
+import { devicesOf, parseLibvirtXml } from "./xml-elements.ts";
 
 /** Addresses that exist on every host. */
 const ON_EVERY_HOST = /^(127\.|0\.0\.0\.0$|::1?$|localhost$)/;
@@ -72,6 +73,10 @@ function isOptional(disk: Element): boolean {
 
 export function isEmulated(tpm: Element): boolean {
   return child(tpm, "backend")?.getAttribute("type") === "emulator";
+}
+
+export function hasEmulatedTpm(xml: string): boolean {
+  return devicesOf(parseLibvirtXml(xml), "tpm").some(isEmulated);
 }
 
 /** UEFI variables in a file are copied between hosts. Those on a block device are not. */

@@ -24,6 +24,10 @@ const PER_HOST: Readonly<Record<string, string>> = {
   isolated: "an isolated network: there it reaches only that host and its VMs",
 };
 
+export function isPerHost(kind: string | null): boolean {
+  return Object.hasOwn(PER_HOST, kind ?? "");
+}
+
 /** The libvirt network that a NIC is on. */
 export interface NicNetwork {
   readonly name: string;

@@ -5,7 +5,7 @@ import type { VmDefinition, VmNic } from "../hypervisor/hypervisor.ts";
 import { child, children } from "./disk-layers.ts";
 import { differencesElsewhere } from "./host-differences.ts";
 import { canonicalUuid } from "./identity.ts";
-import { networkOfNic } from "./libvirt-networks.ts";
+import { isPerHost, networkOfNic } from "./libvirt-networks.ts";
 import { vmMac, vmNumber } from "./vm-number.ts";
 import { isGatedPort } from "./open-vswitch.ts";
 import { parseDomain, definitionError, positionOf, textOf } from "./parse-domain.ts";
@@ -130,10 +130,10 @@ export function readNic(nic: Element): Omit<VmNic, "mac"> {
   const port = child(nic, "virtualport")?.getAttribute("type") ?? null;
   const isHooked = kind === "bridge" && isGatedPort(nic);
   const isTap = isHooked || (kind === "bridge" && port === null);
-  const network = networkOfNic(nic)?.name;
+  const network = networkOfNic(nic);
   return {
     ...{ kind: port === null ? kind : `${kind} (${port})`, source: name, gated: isTap },
     ...(isHooked ? { hooked: true } : {}),
-    ...(network === undefined ? {} : { network }),
+    ...(network !== null && { network: network.name, ...(isPerHost(network.kind) && { isPerHost: true }) }),
   };
 }

@@ -42,6 +42,8 @@ export interface VmNic {
   readonly hooked?: true;
   /** The NIC's libvirt network. `source` is then that network's bridge on the host where the VM was defined. */
   readonly network?: string;
+  /** Set if each host has a separate network of that name. */
+  readonly isPerHost?: true;
   /** The MAC address from the definition, or else one derived from the VM's number. */
   readonly mac: string;
 }
@@ -308,6 +310,11 @@ export interface MigrationTarget extends MemoryDestination {
   readonly onUndefined?: () => void;
   /** Whether the target knows the arguments that make attached disks pause the guest on an error. */
   readonly knowsErrorDefaults?: boolean;
+  /**
+   * A process that libvirt has started keeps libvirt's user on the target. libvirt would give a file in a `shared_mount` to
+   * another user while the source still writes to it.
+   */
+  readonly keepsUser?: boolean;
   /** The bandwidth limit in MiB/s. If it is 0 or missing, only a limit set with `virsh migrate-setspeed` applies. */
   readonly bandwidthMibPerS?: number | undefined;
 }

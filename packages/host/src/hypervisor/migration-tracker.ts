@@ -2,7 +2,7 @@ import type { DomainJobs, DomainProcess } from "./domain-states.ts";
 import type { VmState, ObservedVm } from "./hypervisor.ts";
 
 /** Other names belong to unmanaged domains, and cannot be passed to virsh safely. */
-const PLAIN_NAME = /^[A-Za-z0-9_.+ -]+$/;
+const PLAIN_NAME = /^[\w.+ \P{ASCII}-]+$/u;
 
 /** What a domain's process shows without its jobs, which alone tell the two ends of a migration apart. */
 const PLAIN_STATES = {

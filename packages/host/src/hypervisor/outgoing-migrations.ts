@@ -131,7 +131,7 @@ export class OutgoingMigrations {
    */
   async #gatedXml(
     { name, xml: liveXml }: LiveVm,
-    { knowsErrorDefaults = false, definition = "" }: MigrationTarget,
+    { knowsErrorDefaults = false, definition = "", keepsUser = false }: MigrationTarget,
   ): Promise<{ xml: string; isAdopted: boolean } | null> {
     const isOutside = isStartedOutside(parseDomain(liveXml, name));
     // The migratable XML omits the process's user if libvirt chose it.
@@ -141,6 +141,7 @@ export class OutgoingMigrations {
       const changed = xml === "" ? null : withPreparedDisks(xml, definition, knowsErrorDefaults);
       return changed === null ? null : { xml: changed, isAdopted: false };
     }
+    if (keepsUser) return { xml, isAdopted: true };
     const uuid = uuidOf(xml) ?? "";
     // The NICs and storage must match the stored definition, from which the target's gates are loaded.
     const resolved = await resolveDefinition(xml, name, this.#resources);

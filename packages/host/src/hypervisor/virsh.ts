@@ -1,4 +1,4 @@
-import { QuorateError, RETRY_HINTS } from "@quorate/contracts";
+import { isAsciiName, QuorateError, RETRY_HINTS } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { denialHint, installHint, libvirtDaemon } from "../tools/distribution.ts";
 import { runTool, toolFailed, ToolTimeout } from "../tools/run-tool.ts";
@@ -162,9 +162,12 @@ export function unanswered(what: string, timeoutMs: number, cause?: unknown): Qu
 /** Builds virsh's arguments from the domain's UUID. */
 export type DomainCommand = (uuid: string) => readonly string[];
 
-/** virsh would take such a name for an option, or for another domain's id or UUID. A quote would end it within a line. */
+/**
+ * virsh would take such a name for an option, or for another domain's id or UUID. A quote would end it within a line,
+ * and a session takes only ASCII.
+ */
 export function isAmbiguousName(name: string): boolean {
-  return /'|^-|^\d+$|^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(name);
+  return /'|^-|^\d+$|^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(name) || !isAsciiName(name);
 }
 
 /**

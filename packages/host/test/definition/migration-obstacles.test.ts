@@ -9,9 +9,9 @@ const network = `<disk type='network' device='disk'><source protocol='nbd' name=
 const file = (path: string, below = "") =>
   `<disk type='file' device='disk'><source file='${path}'/>${below}<target dev='vda'/></disk>`;
 
-function obstaclesOf(devices: string): [string, string][] {
+function obstaclesOf(devices: string): string[] {
   const xml = definitionOf("a", 1, devices);
-  return liveObstacles(xml, readDefinition(xml, "a", ["/srv/nfs"])).map(({ why, hint }) => [why, hint]);
+  return liveObstacles(xml, readDefinition(xml, "a", ["/srv/nfs"]));
 }
 
 it("a VM on storage that every host reaches can be live-migrated", () => {
@@ -19,24 +19,22 @@ it("a VM on storage that every host reaches can be live-migrated", () => {
 });
 
 it.each([
-  [file("/var/a.raw"), ["vda", "/var/a.raw"], "virsh blockcopy"],
-  [file("/srv/nfs/a.raw"), ["vda", "/srv/nfs/a.raw"], "quorate vm define --domain a"],
+  [file("/var/a.raw"), ["vda", "/var/a.raw"]],
+  [file("/srv/nfs/a.raw"), ["vda", "/srv/nfs/a.raw"]],
   [
     file(
       "/var/a.b1",
       network.replace("disk type", "backingStore type").replace("</disk>", "</backingStore>"),
     ),
-    ["vda", "snapshot", "/var/a.b1"],
-    "virsh blockcommit a vda --active --shallow --pivot",
+    ["vda", "/var/a.b1"],
   ],
   [
     "<hostdev mode='subsystem' type='pci'><source><address domain='0x0000' bus='0x3b' slot='0x00' function='0x0'/></source></hostdev>",
     ["PCI", "0000:3b:00:0"],
-    "virsh detach-device",
   ],
-  ["<filesystem type='mount'/>", ["directory"], "quorate vm define --domain a"],
-])("names the obstacle and its remedy: %s", (devices, why, hint) => {
-  expect(obstaclesOf(devices)).toEqual([[mentioning(...why), expect.stringContaining(hint)]]);
+  ["<filesystem type='mount'/>", ["directory"]],
+])("names the obstacle: %s", (devices, why) => {
+  expect(obstaclesOf(devices)).toEqual([mentioning(...why)]);
 });
 
 const INVTSC = "<cpu><model>EPYC</model><feature policy='require' name='invtsc'/></cpu>";
@@ -57,7 +55,7 @@ it.each([
     .replace("<devices>", `${setting}<devices>`);
   const expected = word === null ? [] : [expect.stringContaining(word)];
   expect(migrationWarnings(xml)).toEqual(expected);
-  expect(liveObstacles(xml, readDefinition(xml, "a", [])).map(({ why }) => why)).toEqual(expected);
+  expect(liveObstacles(xml, readDefinition(xml, "a", []))).toEqual(expected);
 });
 
 it("a guest with a passed-through host CPU needs the same CPU on the target", () => {

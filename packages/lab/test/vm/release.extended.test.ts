@@ -120,7 +120,7 @@ describe.runIf(process.arch === "x64").each(["follow", "ignore"])(
       await product.converged();
       await on(4, "virsh start vm1");
       expect(await bootNameOf(product, 1)).not.toBe(boot);
-      expect(await said(4, "quorate vm adopt vm1 --dry-run")).toContain("virsh shutdown vm1");
+      expect(await said(4, "quorate vm adopt vm1 --dry-run")).toContain("live-migrates");
       await on(4, "virsh destroy vm1 && quorate vm adopt vm1 --yes");
       await expect.poll(admitted, POLL).toBe("0");
       await on(4, "quorate vm start --wait vm1");

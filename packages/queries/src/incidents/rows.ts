@@ -244,6 +244,7 @@ export function isHostLoss({ code }: JournalRow): boolean {
 
 const WAITS = codes(
   "VM_LOCAL_STORAGE",
+  "VM_HOST_NETWORK",
   "VM_NEEDS_HUMAN",
   "VM_NO_ROOM",
   "VM_NO_CURRENT_COPY",

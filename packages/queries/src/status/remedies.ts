@@ -224,6 +224,7 @@ const ROWS = [
   { codes: ["VM_WAITS_FOR_DEVICE", "VM_WAITS_FOR_RESET"], remedy: "Wait, or fix the error shown." },
   { codes: ["VM_DISK_IN_DOUBT"], remedy: "Choose the image with one of the two commands in the message." },
   { codes: ["VM_LOCAL_STORAGE"], remedy: "Bring that host back." },
+  { codes: ["VM_HOST_NETWORK"], remedy: "Bring that host back, or run the command in the message." },
   {
     codes: ["VM_NO_CURRENT_COPY"],
     remedy: "Bring back the hosts of its copies. `quorate vm show NAME` lists them, and the last resort.",

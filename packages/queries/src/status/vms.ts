@@ -10,6 +10,7 @@ import type { VmLine } from "../vm/schema.ts";
 import {
   aboutVm,
   forgottenNote,
+  hostNetworkNotes,
   type KnownVms,
   linesOf,
   noOtherHostText,
@@ -125,6 +126,8 @@ function relocationObstacleOf(line: VmLine): { vm: string; why: string }[] {
     const hint = command === null ? "" : `. To keep a copy on a second host: ${command}`;
     return [{ vm, why: `it stays down: ${why}${hint}` }];
   }
+  const [ofNetwork] = hostNetworkNotes(line);
+  if (ofNetwork !== undefined) return [{ vm, why: `it stays down: ${ofNetwork}` }];
   if (line.diskInUse === true && line.wanted === "running" && line.blocked === null)
     return [{ vm, why: "it stays down for as long as another VM has one of its disks open" }];
   if (lacksCopyElsewhere(line) && line.wanted === "running" && line.blocked === null)

@@ -1,11 +1,15 @@
 import {
   type DiskDoubt,
-  printable,
   fullDiskText,
+  gainsByMigration,
   HostNames,
+  hostNetworksText,
   type InstanceReport,
+  keptNetworksOf,
+  leaveNetworkHint,
   newestRecordOf,
   type NodeId,
+  printable,
   quotedForShell,
   replicatedStorage,
   UNGATED_PROCESS_NOTE,
@@ -105,7 +109,9 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
       record.fencedByStorage === true && node !== null ? unprotectedWriters.get(node) : undefined;
     const isHeldBack = neighbour !== undefined && record.unprotected === undefined;
     const { why = null, remedy: roomRemedy } = noOtherHost.get(vm) ?? {};
-    const isChecked = master?.noOtherHost !== undefined && entry !== undefined && record.storage !== "local";
+    const hostNetworks = keptNetworksOf(record, own.rules);
+    const mayLeave = record.storage !== "local" && hostNetworks.length === 0;
+    const isChecked = master?.noOtherHost !== undefined && entry !== undefined && mayLeave;
     return [
       {
         vm,
@@ -123,6 +129,8 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         ...(replicable !== undefined && { replicable }),
         ...endedFailoverOf(record),
         ...(record.started?.hasLocalDisk === true && { hasLocalDisk: true as const }),
+        ...(hostNetworks.length > 0 && { hostNetworks: [...hostNetworks] }),
+        ...(record.hostNetworks && !record.keepsNetworks && { leavesNetworks: true as const }),
         ...(record.started?.unprepared && { unpreparedDisks: record.started.unprepared }),
         elsewhere: [...new Set(notes)],
         ...(offers === undefined ? {} : { offers }),
@@ -157,6 +165,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
           ...stopNotes(record, stopping),
           ...healthNotes(health, isExplained),
           ...problemsOf(current, node, record, instance),
+          ...(gainsByMigration(record, own.rules) ? adoptionNotes(current, stored) : []),
           // Last, because the first trouble is shown as the reason for a VM's state.
           ...(leftovers.get(vm) ?? []),
         ],
@@ -280,11 +289,12 @@ function problemsOf(
       : [
           `it was found paused ${times} times in a row, as after a disk error. It is resumed automatically, with growing pauses`,
         ];
-  const given = (record.started?.given ?? []).map((device) =>
-    device === UNGATED_PROCESS_NOTE
-      ? `it runs as ${UNGATED_PROCESS_NOTE}, which Quorate cannot cut off. A live migration or a restart changes that; run on node ${node}: quorate vm adopt ${quotedForShell(record.vm)}`
-      : `${device} was attached while it ran, but is missing in its definition: a restart removes it`,
-  );
+  const given = (record.started?.given ?? [])
+    .filter((device) => device !== UNGATED_PROCESS_NOTE)
+    .map(
+      (device) =>
+        `${device} was attached while it ran, but is missing in its definition: a restart removes it`,
+    );
   const storages = gone.map((storage) => `its storage ${storage} does not answer node ${report.node}`);
   const networks = (instance?.cutOff ?? []).map(
     (device) => `it cannot be reached on ${device}: node ${report.node} is cut off there`,
@@ -306,6 +316,21 @@ function problemsOf(
       ? []
       : (record.diskDoubts?.disks ?? []).map(mirrorNote)),
   ];
+}
+
+function adoptionNotes(
+  reports: readonly VmReport[],
+  { node, record }: { node: NodeId; record: VmRecord },
+): string[] {
+  const report = reports.find((each) => each.node === node);
+  if (report === undefined || record.wanted !== "running") return [];
+  const name = quotedForShell(record.vm);
+  const what = `it runs as ${UNGATED_PROCESS_NOTE}, which Quorate cannot cut off`;
+  if (report.migrationBlockers?.some(({ vm }) => vm === record.vm) !== true)
+    return [
+      `${what}. A live migration or a restart changes that; run on node ${node}: quorate vm adopt ${name}`,
+    ];
+  return record.gated ? [`${what}. A restart changes that: quorate vm restart ${name}`] : [];
 }
 
 function mirrorNote({ target, other }: DiskDoubt): string {
@@ -371,6 +396,7 @@ export function relocatable(line: VmLine) {
   if (line.diskInUse === true) return "no: disk in use";
   if (snapshot !== null) return "no: snapshot";
   if (storage === "local") return "no: local disk";
+  if (line.hostNetworks !== undefined) return "no: local network";
   if (typeof line.noOtherHost === "string" && lacksCopyElsewhere(line)) return "no: no second copy";
   const [lack] = lackedEverywhere(line);
   if (lack !== undefined) return `no: ${lack.kind} missing` as const;
@@ -387,13 +413,17 @@ export function relocatable(line: VmLine) {
  */
 export function proofNeeded(line: VmLine): string | null {
   const { storage, obstacles, hasDevice, watchdogS, node, keeper } = line;
-  if (storage === "local" || obstacles.length === 0) return null;
+  if (storage === "local" || line.hostNetworks !== undefined || obstacles.length === 0) return null;
   const host = node ?? keeper;
   const silent = `when node ${host} is silent`;
   if (hasDevice && !line.unprotected) return `${silent}, its power device switches it off first`;
   if (watchdogS !== null && !line.unprotected)
     return `${silent}, it waits until the watchdog has certainly reset that host: a token and ${3 * (watchdogS + 1)} s, or twice that with iTCO_wdt or wdat_wdt`;
   return `${silent}, it waits until you switch that host off and confirm it: quorate node confirm-off ${host}`;
+}
+
+export function hostNetworkNotes({ vm, hostNetworks }: Pick<VmLine, "vm" | "hostNetworks">): string[] {
+  return hostNetworks === undefined ? [] : [`${hostNetworksText(hostNetworks)}. ${leaveNetworkHint(vm)}`];
 }
 
 export function pendingNote({ keeper }: Pick<VmLine, "keeper">): string {
@@ -452,6 +482,7 @@ export function vmTable(lines: readonly VmLine[], hosts = new HostNames([])): st
       ...copyNotes(line),
       ...line.obstacles,
       ...replicateNotes(line),
+      ...hostNetworkNotes(line),
       ...offerNotes(line),
       ...noOtherHostNotes(line),
       ...line.elsewhere.map((note) => `on another host: ${note}`),

@@ -1,6 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import { currentCopies } from "./copy-texts.ts";
-import { usesLocalDisk } from "./lines.ts";
+import { hostNetworkNotes, usesLocalDisk } from "./lines.ts";
 import type { VmLine } from "./schema.ts";
 
 /** What a VM's line shows against a move to this node. The master knows more, and decides. */
@@ -10,6 +10,7 @@ export function moveObstacles(line: VmLine, node: NodeId): string[] {
     replication !== undefined && !currentCopies(replication).some((copy) => copy.node === node);
   return [
     ...(usesLocalDisk(line) ? [`The disk of ${vm} is on its host only.`] : []),
+    ...hostNetworkNotes(line).map((note) => `${vm} stays, because ${note}`),
     ...(offers?.lacking ?? []).flatMap(({ nodes, what }) =>
       nodes.includes(node) ? `Node ${node} lacks ${what}.` : [],
     ),

@@ -59,6 +59,17 @@ const VmLineSchema = z
       .describe(
         "Set if it runs with a local disk that its definition lacks, and so cannot be live-migrated.",
       ),
+    hostNetworks: texts
+      .optional()
+      .describe(
+        "The NAT, routed and isolated networks that keep it on its host. The rule `leave_network` lifts that.",
+      ),
+    leavesNetworks: z
+      .literal(true)
+      .optional()
+      .describe(
+        "Set if it is on such a network and dates from 1.1.0, so that `leave_network` defaults to yes.",
+      ),
     unpreparedDisks: texts
       .optional()
       .describe("The attached disks that would give its guest I/O errors in an outage."),

@@ -18,6 +18,7 @@ const VM_WAITS: Partial<Record<ReasonCode, (host: string) => string>> = {
   VM_NEEDS_HUMAN: (host) => `waited for confirmation that ${host} was off`,
   VM_BOOT_GRACE: (host) => `waited for ${host} to boot (boot_grace)`,
   VM_LOCAL_STORAGE: (host) => `waited for ${host}, which alone had its disk`,
+  VM_HOST_NETWORK: (host) => `waited for ${host}, which alone had its network`,
   VM_DISK_IN_USE: (host) => `waited for a disk that another VM had open on ${host}`,
   VM_DISK_IN_DOUBT: () => "waited for the choice between two images of a disk",
   VM_NO_CURRENT_COPY: () => "waited for a current copy of its disks",

@@ -1,4 +1,5 @@
 import type { Random } from "../random.ts";
+import { adoption } from "./adoption.ts";
 import { commandGenerators } from "./commands.ts";
 import { directed } from "./directed.ts";
 import { fullDisks } from "./full-disks.ts";
@@ -40,6 +41,7 @@ export const GENERATORS: readonly Generator[] = [
   ...migrations,
   ...fullDisks,
   ...ungated,
+  ...adoption,
   ...liveChanges,
   ...recordsGenerators,
   ...restarts,

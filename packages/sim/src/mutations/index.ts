@@ -1,3 +1,4 @@
+import { ADOPTION_GUARDS } from "./adoption.ts";
 import { ATTACHED_NIC_GUARDS } from "./attached-nics.ts";
 import { DISK_DOUBT_GUARDS } from "./disk-doubts.ts";
 import { COMMAND_GUARDS } from "./commands.ts";
@@ -37,6 +38,7 @@ export const MUTATION_GROUPS = {
   vms: [
     ...VM_GUARDS,
     ...OWNERSHIP_GUARDS,
+    ...ADOPTION_GUARDS,
     ...STAYING,
     ...UNPROTECTED,
     ...LEASE_GRACE_GUARDS,

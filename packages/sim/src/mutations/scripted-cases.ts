@@ -6,6 +6,7 @@ import { ROOT } from "./load-mutated.ts";
 type Cases = { CASES: Record<string, () => boolean> };
 
 export const CASE_FILES: Record<string, string> = {
+  "adoption-cases": "packages/core-vm/test/support/adoption-cases.ts",
   "message-cases": "packages/core-vm/test/support/message-cases.ts",
   "order-cases": "packages/core-vm/test/support/order-cases.ts",
   "record-cases": "packages/core-vm/test/support/record-cases.ts",

@@ -6,6 +6,7 @@ import { resumeByOthers } from "./hypervisor.ts";
 import { moveVm, restartVm } from "./operator-orders.ts";
 import { takeName, useTool } from "./tools.ts";
 import type { World } from "../world/world.ts";
+import { startAndAdopt } from "./adoption.ts";
 
 type VmFault = Extract<
   FaultKind,
@@ -94,6 +95,10 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     case "vm-name-taken": {
       const host = resolve(action.node);
       return host !== null && takeName(host, action.vm);
+    }
+    case "vm-adopt": {
+      const host = resolve(action.node);
+      return host !== null && startAndAdopt(world, host, action.vm);
     }
     case "vm-release":
       return release(world, action);

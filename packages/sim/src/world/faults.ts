@@ -164,6 +164,7 @@ export function applyFault(world: World, action: FaultKind): boolean {
     case "vm-disk-borrowed":
     case "vm-tool":
     case "vm-name-taken":
+    case "vm-adopt":
     case "vm-release":
     case "vm-end":
     case "vm-pause":

@@ -64,4 +64,26 @@ describe("a VM that was started through libvirt directly", () => {
     host.libvirt.end("vm2");
     await until("the last of libvirt's own has ended, and its user is shut out", () => !passes(LIBVIRTS));
   });
+
+  it("is adopted again under its name after it was forgotten", async () => {
+    const isSeen = () => host.components.vmLoop.host.unmanagedDomains["vm1"]?.state === "running";
+    await until("it is seen", isSeen);
+    await take(1, true);
+    await until("a master has spoken of it", () => host.isOpen(1));
+    const forget = { vm: "vm1", wanted: "undefined" as const, prio: null, move: null };
+    await host.bus.request("failover-actuator", "machine-wish", 2, forget, 20_000);
+    await until("it has ended", () => record()?.released != null && !host.isOpen(1));
+    runByLibvirt(1);
+    await until("its next process is seen", isSeen);
+    const states = new Set<string>();
+    host.libvirt.listeners.add(() => states.add(host.state("vm1")));
+    await take(1, true);
+    await until("a master has spoken of it again", () => host.isOpen(1));
+    expect(host.components.vmLoop.cluster.desired?.vms["vm1"]?.record).toMatchObject({
+      wanted: "running",
+      keepsNetworks: true,
+      started: { gated: false },
+    });
+    expect([...states]).toEqual([]);
+  });
 });

@@ -125,6 +125,9 @@ argument_specs:
           failback:
             type: bool
             description: "Whether the VM is live-migrated to a host in `prefer` once that host has been healthy for a minute."
+          leave_network:
+            type: bool
+            description: "Whether a VM on a NAT, routed or isolated libvirt network may run on other hosts. Without this it is neither moved nor restarted elsewhere."
           # End of the generated options.
       quorate_groups:
         type: list

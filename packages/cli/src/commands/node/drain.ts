@@ -1,17 +1,18 @@
 import { setTimeout as delay } from "node:timers/promises";
 import {
   ASK_LIMIT_MS,
+  fetchVmKnowledge,
   findNode,
+  hostNetworkNotes,
+  type KnownVms,
   nextMasterOf,
+  type NodeDirs,
+  parseConfiguration,
   rebootText,
   stateText,
-  fetchVmKnowledge,
-  type KnownVms,
   usesLocalDisk,
   type VmLine,
   vmLines,
-  parseConfiguration,
-  type NodeDirs,
 } from "@quorate/queries";
 import {
   type ClusterConfig,
@@ -218,7 +219,9 @@ async function waitUntilEmpty(
         hasPrintedHint = true;
         progress(`Ctrl-C ends the waiting, not the drain. To end the drain: quorate node undrain ${node}\n`);
       }
-      const stuck = here.filter((line) => usesLocalDisk(line) || line.unprotected);
+      const stuck = here.filter(
+        (line) => usesLocalDisk(line) || line.unprotected || line.hostNetworks !== undefined,
+      );
       if (master !== null && here.length === stuck.length) {
         if (stuck.length === 0) return empty();
         const json = { node, until, left: stuck.map(({ vm }) => vm) };
@@ -267,11 +270,15 @@ function stuckText(node: NodeId, stuck: readonly VmLine[]): string {
   const sentence = (lines: readonly VmLine[], rest: string) =>
     lines.length === 0 ? "" : `Node ${node} still runs ${lines.map(({ vm }) => vm).join(", ")}, ${rest}\n`;
   const local = stuck.filter(usesLocalDisk);
-  const others = stuck.filter((line) => !local.includes(line));
+  const others = stuck.filter((line) => !local.includes(line) && line.unprotected);
+  const networks = stuck.flatMap((line) =>
+    local.includes(line) ? [] : hostNetworkNotes(line).map((note) => sentence([line], `because ${note}`)),
+  );
   const stops = local.map(({ vm }) => `quorate vm stop ${quotedForShell(vm)}`).join("; ");
   const names = others.map(({ vm }) => quotedForShell(vm)).join(" ");
   return (
     sentence(local, `on local disks. To stop them: ${stops}`) +
+    networks.join("") +
     sentence(others, `unprotected. To have them moved: quorate vm protect ${names}`)
   );
 }

@@ -9,6 +9,7 @@ export type RemovalLine = Pick<
   | "state"
   | "storage"
   | "hasLocalDisk"
+  | "hostNetworks"
   | "unprotected"
   | "followsTools"
   | "replication"
@@ -42,6 +43,10 @@ export function harmOf(removal: Removal, line: RemovalLine): string | null {
   }
   if (quorum === "ends" || (quorum === "none" && keeper === node))
     return "would have no network or storage without a quorum";
-  const canMigrate = !usesLocalDisk(line) && line.move !== "restart" && typeof line.noOtherHost !== "string";
+  const canMigrate =
+    !usesLocalDisk(line) &&
+    line.hostNetworks === undefined &&
+    line.move !== "restart" &&
+    typeof line.noOtherHost !== "string";
   return keeper === node && !canMigrate ? "cannot be live-migrated, and would be shut down" : null;
 }

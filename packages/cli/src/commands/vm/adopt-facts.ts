@@ -41,8 +41,7 @@ function isSettled(steps: readonly AdoptionStep[]): boolean {
 
 async function planNow(bus: Bus, nodeId: NodeId, names: readonly string[]): Promise<AdoptionStep[]> {
   const facts = await gather(bus, nodeId, names);
-  const { leader } = (await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS)).quorum;
-  const planning = planAdoption({ ...facts, master: leader }, names);
+  const planning = planAdoption(facts, names);
   let next = planning.next();
   while (next.done !== true) {
     const { master, arrival } = next.value;
@@ -53,11 +52,7 @@ async function planNow(bus: Bus, nodeId: NodeId, names: readonly string[]): Prom
   return next.value;
 }
 
-async function gather(
-  bus: Bus,
-  nodeId: NodeId,
-  names: readonly string[],
-): Promise<Omit<AdoptionFacts, "master">> {
+async function gather(bus: Bus, nodeId: NodeId, names: readonly string[]): Promise<AdoptionFacts> {
   const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
   const nodes = parseConfiguration(text, "running.conf").config.nodes.map(({ id }) => id);
   const answers = await Promise.all(
@@ -77,11 +72,16 @@ async function gather(
   for (const { name, xml, leaving } of here.domains)
     if (leaving !== undefined && (names.length === 0 || names.includes(name)))
       lacks.set(name, await unmetNeeds(bus, nodeId, xml));
+  const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
   return {
+    master: quorum.leader,
+    hosts: { nodes, members: quorum.view.members.map(({ node }) => node), reports: own.reports },
+    rules: own.rules,
     source: {
       ...hostOf(nodeId, here),
       records: own.report?.records ?? [],
       hostCpuVms: own.report?.hostCpuVms,
+      migrationBlockers: own.report?.migrationBlockers,
     },
     targets: answers.flatMap(({ node, found }) =>
       node === nodeId || found instanceof QuorateError ? [] : hostOf(node, found),

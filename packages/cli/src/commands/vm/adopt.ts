@@ -25,9 +25,9 @@ export interface AdoptOptions {
 const MOVE_LIMIT_MS = 600_000;
 
 /**
- * Adopts unmanaged VMs of one host's libvirt, one at a time. A running VM is live-migrated to another host, because
- * its new QEMU process then runs as a dedicated user, which the gates match on. After an interruption the command can
- * be repeated: it continues from the state that it finds.
+ * Adopts unmanaged VMs of one host's libvirt, one at a time. A running VM that could fail over is live-migrated to another
+ * host, because its new QEMU process then runs as a dedicated user, which the gates match on. Any other stays where it is.
+ * After an interruption the command can be repeated: it continues from the state that it finds.
  */
 export async function adoptVms(
   paths: NodeDirs & { json?: boolean },
@@ -52,7 +52,7 @@ export async function adoptVms(
     }
     print(steps.map((step) => `${adoptionSentences(step, nodeId).line}\n`).join(""));
     const left = steps.flatMap((step) => (step.kind === "stay" ? [skippedEntry(step)] : []));
-    const open = steps.filter(({ kind }) => kind === "take" || kind === "move");
+    const open = steps.filter(({ kind }) => kind !== "done" && kind !== "stay");
     const done = steps.flatMap(({ kind, vm }) => (kind === "done" ? vm : []));
     const unchanged = done.length === 0 ? {} : { unchanged: done };
     if (options.dryRun === true) {
@@ -77,15 +77,15 @@ export async function adoptVms(
         isDefined = true;
         // The notes are printed now, because the migration may fail and a second attempt does not define the VM again.
         if (notes !== "") print(`${step.vm}:\n${notes}`);
-        const node = await migrateAway(bus, nodeId, step, { paths, print });
+        const node = await completeAdoption(bus, nodeId, step, { paths, print });
         adopted.push({ vm: step.vm, node, tookMs: Math.round(performance.now() - began) });
         print(
-          `${step.vm} is managed by Quorate, on node ${node}${step.kind === "move" ? "; it was not interrupted" : ""}.\n`,
+          `${step.vm} is managed by Quorate, on node ${node}${step.kind === "take" ? "" : "; it was not interrupted"}.\n`,
         );
       } catch (error) {
         // One VM's failure does not stop the adoption of the others.
         if (!(error instanceof QuorateError)) throw error;
-        const entry = failedEntry(step.vm, error, isDefined);
+        const entry = failedEntry(step.vm, error, isDefined, step.kind === "move");
         left.push(entry);
         print(`${entry.why}\n  what to do: ${entry.hint}\n`);
       }
@@ -110,25 +110,25 @@ function skippedEntry({ vm, why, hint, domain }: AdoptionStep & { kind: "stay" }
  */
 async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind }: AdoptionStep): Promise<string> {
   if (domain === null) return "";
-  const isRunning = kind === "move";
+  const isRunning = kind !== "take";
   const wanted = isRunning ? null : ("stopped" as const);
   // The migration removes the definition of a running VM, which keeps it if that fails.
-  const running = isRunning ? { running: true } : { undefine: true };
-  const body = { xml: domain.xml, prio: null, wanted, ...running, by: issuer() };
+  const how = { ...(isRunning && { running: true }), ...(kind !== "move" && { undefine: true }) };
+  const body = { xml: domain.xml, prio: null, wanted, ...how, by: issuer() };
   const answer = await bus.request("failover-actuator", "machine-define", nodeId, body, DEFINE_LIMIT_MS);
-  // A running VM needs no "pending" note, because its migration waits for the confirmation.
+  // A running VM needs no "pending" note, because the command waits for the confirmation.
   return (isRunning ? "" : pendingText(answer.recorded)) + notesText(answer);
 }
 
-/** Live-migrates a running VM to another host. Returns the VM's host. */
-async function migrateAway(
+/** Waits until the master has confirmed a running VM, and live-migrates it if that is planned. Returns the VM's host. */
+async function completeAdoption(
   bus: Bus,
   nodeId: NodeId,
   step: AdoptionStep,
   { paths, print }: { paths: NodeDirs; print: (text: string) => void },
 ): Promise<NodeId> {
   const { vm, domain } = step;
-  if (step.kind !== "move") return nodeId;
+  if (step.kind === "take") return nodeId;
   let owner = nodeId;
   await until(
     `the master does not manage ${vm} yet`,
@@ -142,7 +142,7 @@ async function migrateAway(
     },
     domain === null ? MOVE_LIMIT_MS : SETTLE_LIMIT_MS,
   );
-  if (owner !== nodeId) return owner;
+  if (owner !== nodeId || step.kind !== "move") return owner;
   await retryTransient(() => moveVm(paths, vm, String(step.to), print), ["MACHINE_UNKNOWN", "NOT_MASTER"]);
   await until(`${vm} runs on node ${step.to}, but Quorate cannot cut it off there yet`, async () => {
     const { own, master } = await fetchVmKnowledge(bus, nodeId, { vms: [vm] });

@@ -1,5 +1,11 @@
 /** Whether an unmanaged VM could fail over once it is adopted. */
-import { type DiscoveredDomain, lackText, type NodeId, type OfferSummary } from "@quorate/contracts";
+import {
+  type DiscoveredDomain,
+  hostNetworksText,
+  lackText,
+  type NodeId,
+  type OfferSummary,
+} from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { z } from "zod";
 import { sendInWindow } from "./request-window.ts";
@@ -21,7 +27,8 @@ export function forecastOf(
   own: NodeId | null,
   offers: OfferSummary | null,
 ): Forecast {
-  const obstacles = problem === null ? (meaning?.obstacles ?? []) : [problem];
+  const ofNetworks = meaning?.hostNetworks === undefined ? [] : [hostNetworksText(meaning.hostNetworks)];
+  const obstacles = problem === null ? [...(meaning?.obstacles ?? []), ...ofNetworks] : [problem];
   const lacking = (offers?.lacking ?? []).filter(({ nodes }) => nodes.some((node) => node !== own));
   const reasons = [...obstacles, ...lacking.map((lack) => `${lackText(lack)}. ${lack.remedy}`)];
   if (obstacles.length > 0) return { verdict: "no", reasons, hosts: [] };

@@ -11,6 +11,7 @@ import { candidateNodes, fixedVms, lacksStorage, planFor, planVmOf } from "../pl
 import { answered, instanceAt, isFenced, managedVms, reportOf } from "../queries.ts";
 import { isOwned, type OwnedEntry, type RelocatorContext } from "../state.ts";
 import type { StoredRecord } from "../../cluster/cluster-vms.ts";
+import { staysOnNetwork, whyKeptByNetwork } from "../host-networks.ts";
 
 export interface Wait {
   waits: string;
@@ -34,7 +35,8 @@ export function unsettledVm(context: RelocatorContext): string | undefined {
   const { masterState, quorumStatus, known } = context;
   const members = new Set(quorumStatus.members);
   for (const [vm, { record }] of known.newest) {
-    if (record.wanted !== "running" || record.storage === "local") continue;
+    if (record.wanted !== "running" || record.storage === "local" || staysOnNetwork(context, record))
+      continue;
     const state = masterState.table[vm]?.state;
     if (state === undefined || masterState.moves[vm] !== undefined) return vm;
     if (masterState.table[vm]?.plannedOn !== undefined) return vm;
@@ -61,6 +63,7 @@ export function whyStays(context: RelocatorContext, entry: OwnedEntry, record: V
   if (name !== "placed") return "it is being moved";
   if ((record.snapshot ?? null) !== null) return "it writes to a snapshot";
   if (runsOnLocalDisk(record)) return "its disk is on its host only";
+  if (staysOnNetwork(context, record)) return whyKeptByNetwork(context, record);
   if (record.unprotected !== undefined) return "it is unprotected";
   if (record.move === "restart") return "it is set to restart when it moves";
   const instance = instanceAt(context, owner, entry.vm);
@@ -119,7 +122,7 @@ function residentsOf(context: RelocatorContext): Resident[] {
       running: { vm, memoryMib, vcpus, prio, at: entry.state.owner, only: null, avoid: [] },
       stays: once(() => whyStays(context, entry, record)),
       migrated: once(() => forLiveMigration(context, entry, planVmOf(context, entry, newest))),
-      restarted: record.storage === "local" ? null : restarted,
+      restarted: record.storage === "local" || staysOnNetwork(context, record) ? null : restarted,
     };
   });
 }

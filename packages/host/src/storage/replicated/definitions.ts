@@ -1,5 +1,5 @@
 /** Changes a VM's definition when the replication of its disks begins or ends. */
-import { QuorateError, type Replication } from "@quorate/contracts";
+import { QuorateError, quotedForShell, type Replication } from "@quorate/contracts";
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
 import { child, dataStoresOf, layersOf, pathOf, targetOf } from "../../definition/disk-layers.ts";
 import { parseDomain } from "../../definition/parse-domain.ts";
@@ -25,7 +25,7 @@ export function localDisksOf(xml: string, vm: string): LocalDisk[] {
     if (top === undefined || storageOf(top) !== null || !written.has(pathOf(top.source))) return [];
     const [target, path] = [targetOf(disk), pathOf(top.source)];
     const format = formatOf(disk);
-    const objection = objectionTo(disk);
+    const objection = objectionTo(disk, vm);
     if (objection === null) return [{ target, path, format }];
     const [why, remedy] = objection;
     throw new QuorateError(
@@ -36,12 +36,15 @@ export function localDisksOf(xml: string, vm: string): LocalDisk[] {
   });
 }
 
-function objectionTo(disk: Element): [why: string, remedy: string] | null {
+function objectionTo(disk: Element, vm: string): [why: string, remedy: string] | null {
   const format = child(disk, "driver")?.getAttribute("type") || "raw";
   if (format !== "raw" && format !== "qcow2")
     return [`its format is ${format}`, "Convert it to raw or qcow2 with qemu-img convert."];
   if (layersOf(disk).length > 1)
-    return ["it is based on another image", "Merge them first, with virsh blockpull or virsh blockcommit."];
+    return [
+      "it is based on another image",
+      `Merge them first, on its host and while it runs: virsh blockpull ${quotedForShell(vm)} ${targetOf(disk)} --wait`,
+    ];
   if (dataStoresOf(disk).length > 0)
     return ["it keeps its data in another file", "Convert it to one file with qemu-img convert."];
   if (child(disk, "shareable") !== null)

@@ -111,7 +111,7 @@ export async function recordAdopted(deps: AdoptDeps, vm: VmId): Promise<void> {
     await recordCommand(deps, "definition", async () => {
       const { stored, desired: before } = basisOf(deps, vm, []);
       const desired = (stored === undefined ? null : followingRecord(stored, before, () => true)) ?? before;
-      if (desired === undefined)
+      if (desired === undefined || desired.record.wanted === "undefined")
         throw new QuorateError("DISK_FULL", "This host has not written its record.", "");
       return [{ desired, xml: (await missingText(deps, desired)) ?? null }];
     });

@@ -29,7 +29,7 @@ export async function refuseForInstance(
 ): Promise<void> {
   const { name: vm, uuid } = parsed;
   const isNew = before === null || before.wanted === "undefined";
-  if (isNew && domainStateOf(deps.vmLoop.host, vm) !== null) throw unmanagedError(vm, before === null);
+  if (isNew && domainStateOf(deps.vmLoop.host, vm) !== null) throw unmanagedError(vm);
   if (!isNew && before.released === null) await refuseAnotherUser(deps, before, uuid);
   deps.ruleset.check(vm, parsed);
 }

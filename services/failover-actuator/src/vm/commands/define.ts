@@ -1,7 +1,21 @@
-import { type DefinitionChange, type DesiredVm, type FirmwareContent, printable } from "@quorate/contracts";
+import {
+  type DefinitionChange,
+  type DesiredVm,
+  type FirmwareContent,
+  hostNetworksText,
+  keptNetworksOf,
+  leaveNetworkHint,
+  printable,
+} from "@quorate/contracts";
 import { coalesced, poll, serialQueue } from "@quorate/contracts/jobs";
-import { desiredOf } from "@quorate/core-vm";
-import { hasReplicableDisks, type Hypervisor, migrationWarnings, ownUserWarnings } from "@quorate/host";
+import { commandView, desiredOf, networkDefault } from "@quorate/core-vm";
+import {
+  hasReplicableDisks,
+  type Hypervisor,
+  migrationWarnings,
+  ownUserWarnings,
+  type VmDefinition,
+} from "@quorate/host";
 import { refuseRejected } from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { refuseRival } from "./clashes.ts";
@@ -25,6 +39,7 @@ import {
   type Staged,
   type StageDeps,
 } from "./stage-definition.ts";
+import { relocatabilityOf } from "../inventory/definitions.ts";
 
 /** How long a definition waits for this host to finish with an unmanaged domain that has just ended. */
 const ENDED_WAIT = { everyMs: 20, limitMs: 3000 };
@@ -107,14 +122,14 @@ export class Definer {
       const { name: vm } = first.parsed;
       // Adopting and restoring are only for new VMs, so they go on to their refusal.
       if (changes.length === 0 && request.running !== true && request.restored === undefined)
-        return { ...answerFor(first), ...(await earlierCommand(deps, vm)), changes };
+        return { ...answerFor(deps, first), ...(await earlierCommand(deps, vm)), changes };
       await refusePacemakerVm(deps, vm);
       const hasAutostart = context.autostarting.includes(vm);
       if (request.running !== true) {
         const submission = { request, staged: first, stageAgain: stage, hasAutostart, replica };
         const { entry, staged } = await this.#batches.commit(submission);
         request.committed?.(entry, staged.xml);
-        return { ...answerFor(staged, doubts), recorded: await confirmation(deps, entry), changes };
+        return { ...answerFor(deps, staged, doubts), recorded: await confirmation(deps, entry), changes };
       }
       const { known, isNew } = await this.#commitLocally(request, context, () =>
         // The VM may have been redefined or snapshotted since this definition was completed, which makes it stale.
@@ -125,9 +140,9 @@ export class Definer {
       all.pop()?.settle(true);
       await gateAcceptedVms(deps, [known.parsed]);
       // A running VM gets its host's record before the cluster's, or the master would take it for a stray instance.
-      await poll(() => deps.vmLoop.host.vms[vm]?.saved != null, SAVED_WAIT);
+      await poll(() => isSaved(deps, vm), SAVED_WAIT);
       await recordAdopted(deps, vm);
-      return { ...answerFor(known, doubts), changes };
+      return { ...answerFor(deps, known, doubts), changes };
     } finally {
       for (const each of all) each.settle(isReferenced(deps, each));
     }
@@ -148,7 +163,12 @@ export class Definer {
         await refuseForInstance(deps, known.parsed, knownRecord(deps, known.parsed.name));
       }
       const replaces = changes.includes("definition") ? await replacedParts(deps, known.parsed) : [];
-      return { ...answerFor(known, doubts), changes, replaces, outdated: known.outdated.map(printable) };
+      return {
+        ...answerFor(deps, known, doubts),
+        changes,
+        replaces,
+        outdated: known.outdated.map(printable),
+      };
     } finally {
       known.settle(isReferenced(deps, known));
     }
@@ -201,6 +221,7 @@ async function earlierCommand(deps: DefineDeps, vm: string) {
 }
 
 function answerFor(
+  deps: DefineDeps,
   { xml, parsed, warnings: ofStorage }: Pick<Staged, "xml" | "parsed" | "warnings">,
   doubts: string[] = [],
 ) {
@@ -209,6 +230,7 @@ function answerFor(
     ...ofStorage.map(printable),
     ...ownUserWarnings(xml),
     ...migrationWarnings(xml),
+    ...networkWarnings(deps, parsed),
   ];
   return {
     vm: parsed.name,
@@ -217,6 +239,15 @@ function answerFor(
     elsewhere: [...parsed.elsewhere],
     ...(warnings.length === 0 ? {} : { warnings }),
   };
+}
+
+function networkWarnings(deps: DefineDeps, parsed: VmDefinition): string[] {
+  const { name: vm } = parsed;
+  const { keepsNetworks } = knownRecord(deps, vm) ?? networkDefault(commandView(deps.vmLoop, []));
+  const { hostNetworks } = relocatabilityOf(parsed);
+  const kept = keptNetworksOf({ vm, hostNetworks, keepsNetworks }, deps.vmLoop.host.config.rules);
+  if (kept.length === 0) return [];
+  return [printable(`it stays on its host, because ${hostNetworksText(kept)}. ${leaveNetworkHint(vm)}`)];
 }
 
 /**
@@ -231,6 +262,11 @@ async function bothSettled<First, Second>(first: Promise<First>, second: Promise
 function isReferenced({ inventory }: DefineDeps, { digest, parsed }: Staged): boolean {
   const record = inventory.find(parsed.name)?.record;
   return record?.definition === digest || record?.started?.definition === digest;
+}
+
+/** The record of a forgotten VM with that name does not count. */
+function isSaved({ vmLoop }: DefineDeps, vm: string): boolean {
+  return (vmLoop.host.vms[vm]?.saved?.wanted ?? "undefined") !== "undefined";
 }
 
 function hasJustEnded({ vmLoop }: DefineDeps, vm: string): boolean {

@@ -1,5 +1,11 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { QuorateError, quotedForShell } from "@quorate/contracts";
+import {
+  type DiscoveredDomain,
+  keptNetworksOf,
+  printable,
+  QuorateError,
+  quotedForShell,
+} from "@quorate/contracts";
 import {
   matchDomains,
   type Inventory,
@@ -17,7 +23,7 @@ import {
   snapshotObstacle,
 } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
-import { type Definitions, storagesOf } from "../inventory/definitions.ts";
+import { type Definitions, relocatabilityOf, storagesOf } from "../inventory/definitions.ts";
 import type { Replicas } from "../inventory/replicas.ts";
 import type { GuardWatch } from "../outside/guard-watch.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
@@ -26,7 +32,9 @@ import type { VmStorage } from "../storage/vm-storage.ts";
 const STAGGER_MS = 50;
 
 export interface DiscoverDeps {
-  readonly vmLoop: { readonly host: { readonly config: Pick<VmsLoop["host"]["config"], "followsTools"> } };
+  readonly vmLoop: {
+    readonly host: { readonly config: Pick<VmsLoop["host"]["config"], "followsTools" | "rules"> };
+  };
   readonly hypervisor: Pick<Hypervisor, "definitions" | "inspect" | "live" | "snapshots" | "resources">;
   readonly replicas: Pick<Replicas, "records">;
   readonly inventory: Pick<Inventory, "find">;
@@ -133,13 +141,22 @@ function resolver({
 }
 
 /** Derives from a domain's live XML what a live migration away from this host requires, and what prevents it. */
-async function migrationNeedsOf(deps: DiscoverDeps, name: string, { xml: live, error: failure }: Resolved) {
+async function migrationNeedsOf(
+  deps: DiscoverDeps,
+  name: string,
+  { xml: live, error: failure }: Resolved,
+): Promise<NonNullable<DiscoveredDomain["leaving"]>> {
   try {
     if (failure !== undefined) throw failure;
     const parsed = deps.definitions.read(live, name);
     const snapshots =
       deps.vmLoop.host.config.followsTools === true ? [] : await deps.hypervisor.snapshots(name);
-    const obstacles = liveObstacles(live, parsed);
+    const adopt = `On its host: quorate vm adopt ${quotedForShell(name)}`;
+    const obstacles: { why: string; hint: string }[] = liveObstacles(live, parsed).map((why) => ({
+      why,
+      hint: adopt,
+      isInPlace: true,
+    }));
     if (snapshots.length > 0) {
       const { why, hint } = snapshotObstacle(name, snapshots);
       const keep =
@@ -157,9 +174,19 @@ async function migrationNeedsOf(deps: DiscoverDeps, name: string, { xml: live, e
 function summaryOf(deps: DiscoverDeps, name: string, { xml, error: failure }: Resolved) {
   try {
     if (failure !== undefined) throw failure;
-    const { memoryMib, vcpus, disks, obstacles } = deps.definitions.read(xml, name);
+    const parsed = deps.definitions.read(xml, name);
+    const { memoryMib, vcpus, disks, obstacles } = parsed;
+    const { hostNetworks } = relocatabilityOf(parsed);
+    const kept = keptNetworksOf(
+      { vm: name, hostNetworks, keepsNetworks: true },
+      deps.vmLoop.host.config.rules,
+    );
+    const networks = kept.length > 0 && { hostNetworks: kept.map(printable) };
     const shown = disks.map(({ target, kind, source }) => ({ target, kind, source }));
-    return { meaning: { memoryMib, vcpus, disks: shown, obstacles: [...obstacles] }, problem: null };
+    return {
+      meaning: { memoryMib, vcpus, disks: shown, obstacles: [...obstacles], ...networks },
+      problem: null,
+    };
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     return { meaning: null, problem: `${error.message} ${error.hint}` };

@@ -240,13 +240,13 @@ export class FirmwareSync {
     if (firmware !== null) await this.#enqueue(firmware.uuid, () => this.#files.expectArrival(firmware));
   }
 
-  /** Stores the local files of a newly defined VM as its state. Throws QuorateError. */
-  async adopt(xml: string, undo: Undo, { isRunning = false } = {}): Promise<void> {
+  /** Stores the local files of a newly defined VM as its state, or claims them if it `runsUnder` a placement. Throws QuorateError. */
+  async adopt(xml: string, undo: Undo, runsUnder?: PlacementName): Promise<void> {
     const firmware = this.of(xml);
     if (firmware === null) return;
     await this.collect(firmware);
     await this.#changeFor(firmware.uuid, undo, () =>
-      isRunning ? this.#files.adoptRunning(firmware) : this.#files.adopt(firmware),
+      runsUnder === undefined ? this.#files.adopt(firmware) : this.#files.adoptRunning(firmware, runsUnder),
     );
   }
 

@@ -1,4 +1,5 @@
 import {
+  comparePlacements,
   type FirmwareClaim,
   type FirmwareContent,
   type FirmwareFile,
@@ -70,10 +71,10 @@ export class LocalFiles {
   }
 
   /** Adopts a running VM. Its writes must outrank any state that was stored while it was managed earlier. */
-  async adoptRunning({ uuid, vm, files }: VmFirmware): Promise<void> {
+  async adoptRunning({ uuid, vm, files }: VmFirmware, placement: PlacementName): Promise<void> {
     const continues = this.#store.header(uuid)?.version.placement;
-    if (continues === undefined) return;
-    const claim = { uuid, vm, placement: FIRST_PLACEMENT, continues, files: withDigests(files, []) };
+    if (continues === undefined || comparePlacements(continues, placement) < 0) return;
+    const claim = { uuid, vm, placement, continues, files: withDigests(files, []) };
     await this.#store.setClaim(claim);
   }
 

@@ -284,16 +284,18 @@ export function gatedVm(vm: string, { uuid, nics }: VmDefinition): GatedVm {
 }
 
 /**
- * The fields of a record that tell the master whether the VM can be relocated: its kind of storage, gating and
- * snapshot.
+ * The fields of a record that tell the master whether the VM can be relocated: its kind of storage, gating,
+ * snapshot and networks.
  */
-export function relocatabilityOf({ disks, obstacles }: VmDefinition) {
+export function relocatabilityOf({ disks, nics, obstacles }: VmDefinition) {
+  const hostNetworks = new Set(nics.flatMap(({ network, isPerHost }) => (isPerHost && network) ?? []));
   return {
     storage: disks.some(isHostLocalDisk) ? ("local" as const) : ("shared" as const),
     gated: obstacles.length === 0,
     // Records are merged by spreading, so the key is always there. JSON omits it unless it is true.
     fencedByStorage: isFencedByStorage(disks) || undefined,
     snapshot: disks.find(({ snapshotOf }) => snapshotOf !== undefined)?.source ?? null,
+    hostNetworks: hostNetworks.size === 0 ? undefined : [...hostNetworks],
   };
 }
 

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import {
+  hasPlainDisk,
   hasSafeDefaults,
   MIGRATION_PORTS,
   type MigrationNote,
@@ -92,6 +93,11 @@ export class Migrations {
     return record === null ? undefined : this.#options.definitions.peek(runningDefinition(record))?.xml;
   }
 
+  #isInSharedMount(vm: VmId): boolean {
+    const record = this.#options.recordOf(vm);
+    return record?.storage === "shared" && hasPlainDisk(record);
+  }
+
   /** Resolves once libvirt has removed the source of the VM's migration. */
   async awaitEnd(vm: VmId): Promise<void> {
     await this.#sending.get(vm);
@@ -141,6 +147,7 @@ export class Migrations {
         loopback: relay && encryption?.loopback,
         definition: this.#definitionOf(vm),
         bandwidthMibPerS: bandwidthMibPerS ?? this.#options.bandwidthMibPerS(),
+        keepsUser: this.#isInSharedMount(vm),
         knowsErrorDefaults: hasSafeDefaults(this.#options.reportOf(to)),
         resultFile: this.#notes.resultFileOf(vm),
         onConfirmed: () => {

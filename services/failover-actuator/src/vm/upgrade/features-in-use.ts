@@ -2,6 +2,9 @@
 import {
   doubtsRemedy,
   type FeatureInUse,
+  hasPlainDisk,
+  isAdoptedProcess,
+  isAsciiName,
   quotedForShell,
   SAFE_DEFAULTS,
   type VmsConfig,
@@ -11,7 +14,12 @@ import type { Inventory } from "@quorate/core-vm";
 type Rules = Pick<VmsConfig, "rules"> | undefined;
 
 export function featuresInUse(inventory: Pick<Inventory, "all">, machines: Rules): FeatureInUse[] {
-  return [...shutdownGraceInUse(machines), ...doubtsInUse(inventory)];
+  return [
+    ...shutdownGraceInUse(machines),
+    ...doubtsInUse(inventory),
+    ...namesInUse(inventory),
+    ...sharedFilesInUse(inventory),
+  ];
 }
 
 /** 1.1.0 ignores a VM's own `shutdown_grace`, and would force its guest off earlier. */
@@ -39,5 +47,32 @@ function doubtsInUse(inventory: Pick<Inventory, "all">): FeatureInUse[] {
       feature: SAFE_DEFAULTS,
       message: `It is in doubt which image has the newest data of ${record.vm}.`,
       remedy: `${record.released === null ? "If it runs, let its block job end. Otherwise choose. " : ""}${doubtsRemedy(record)}`,
+    }));
+}
+
+/** The record of a forgotten VM stays, and 1.1.0 would take its host's whole file of records for damaged. */
+function namesInUse(inventory: Pick<Inventory, "all">): FeatureInUse[] {
+  const names = inventory.all().flatMap(({ record: { vm } }) => (isAsciiName(vm) ? [] : vm));
+  if (names.length === 0) return [];
+  return [
+    {
+      feature: SAFE_DEFAULTS,
+      message: `The cluster has records of VMs whose names are not ASCII: ${names.join(", ")}.`,
+      remedy: "Stay on this version. The records remain even if those VMs are renamed or forgotten.",
+    },
+  ];
+}
+
+/** 1.1.0 would live-migrate such a process to another user, and libvirt would take the file from the source too early. */
+function sharedFilesInUse(inventory: Pick<Inventory, "all">): FeatureInUse[] {
+  return inventory
+    .all()
+    .map(({ record }) => record)
+    .filter((record) => record.wanted === "running" && record.storage === "shared")
+    .filter((record) => isAdoptedProcess(record) && hasPlainDisk(record))
+    .map(({ vm }) => ({
+      feature: SAFE_DEFAULTS,
+      message: `${vm} was adopted in a shared_mount, and still runs as libvirt's user.`,
+      remedy: `Restart it: quorate vm restart ${quotedForShell(vm)}`,
     }));
 }

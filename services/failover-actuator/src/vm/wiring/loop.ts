@@ -23,6 +23,7 @@ import type { MemoryWatch } from "../watchers/memory-watch.ts";
 import type { SpaceWatch } from "../watchers/space-watch.ts";
 import type { Basics, VmSubsystemOptions } from "./basics.ts";
 import { applyStorageSettings, type HostParts } from "./host.ts";
+import { readableByAll } from "../upgrade/readable-report.ts";
 
 /** The loop of the two VM cores, with the shell that executes its steps and sends its reports. */
 export interface LoopParts {
@@ -167,7 +168,7 @@ function reportCompleter(
       ...upgrade.reported(vmLoop.cluster),
       offer: offers.own.offer.digest,
       firmware: firmware.revision,
-      ...report,
+      ...readableByAll(report, vmLoop.cluster),
     };
   };
 }

@@ -53,7 +53,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     bus.serve(service, "machine-define", async (request) => {
       const answer = await definer.define(request);
       const undefines = request.undefine === true && components.vmLoop.host.config.followsTools !== true;
-      const kept = undefines ? await removeDefinition(components, answer.vm, request.xml) : [];
+      const kept = undefines ? await removeDefinition(components, answer.vm, request) : [];
       return kept.length === 0 ? answer : { ...answer, warnings: [...(answer.warnings ?? []), ...kept] };
     }),
     bus.serve(service, "machine-define-check", (request) => definer.check(request)),
