@@ -1,5 +1,6 @@
 /** What the drivers do with a process that libvirt has started by itself (ADR 116). */
 import { chmodSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { UNGATED_PROCESS_NOTE } from "@quorate/contracts";
 import { temporaryDirectory } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -33,7 +34,7 @@ describe("a domain that libvirt has started", { timeout: 120_000 }, () => {
   async function start(name: string, number: number, devices: string) {
     const { hypervisor } = host(0);
     await shell(
-      `echo "${definitionOf(name, number, devices)}" | virsh -q define /dev/stdin; virsh -q start '${name}'`,
+      `echo "${definitionOf(name, number, devices)}" > ${work}/vm.xml; virsh -q define ${work}/vm.xml; virsh -q start '${name}'`,
     );
     const found = (await hypervisor.definitions()).find((each) => each.name === name);
     const xml = await resolveDefinition(found?.xml ?? "", name, hypervisor.resources);
@@ -44,8 +45,10 @@ describe("a domain that libvirt has started", { timeout: 120_000 }, () => {
 
   beforeAll(async () => {
     chmodSync(work, 0o755);
-    for (const own of await Promise.all([startLibvirtd(), startLibvirtd()]))
-      hosts.push({ ...own, hypervisor: createRealHypervisor(own.context, { uri: "qemu:///system" }) });
+    for (const own of await Promise.all([startLibvirtd(), startLibvirtd()])) {
+      const options = { uri: "qemu:///system", statusDirectory: join(dirname(own.socket), "qemu") };
+      hosts.push({ ...own, hypervisor: createRealHypervisor(own.context, options) });
+    }
     await connect(host(0), host(1));
   }, 120_000);
   afterAll(async () => {
@@ -57,7 +60,7 @@ describe("a domain that libvirt has started", { timeout: 120_000 }, () => {
     const { hypervisor } = host(0);
     await shell(`cd ${work}; qemu-img create -q -f qcow2 base.qcow2 8M; truncate -s 64K seed.iso
       qemu-img create -q -f qcow2 -b ${work}/base.qcow2 -F qcow2 top.qcow2
-      echo '<network><name>lonely</name></network>' | virsh -q net-create /dev/stdin`);
+      echo '<network><name>lonely</name></network>' > net.xml; virsh -q net-create net.xml`);
     const medium = `<disk type='file' device='cdrom'><source file='${work}/seed.iso'/><target dev='hda'/></disk>`;
     const nic = "<interface type='network'><source network='lonely'/></interface>";
     const { xml, parsed } = await start(NAME, 1, disk(`${work}/top.qcow2`) + medium + nic);

@@ -43,7 +43,7 @@ describe.runIf(process.arch === "x64")("vm adopt in place", { timeout: 300_000 }
   const startByLibvirt = (name: string, xml: string) =>
     on(
       2,
-      `virsh -q define /dev/stdin <<'END'\n${xml}\nEND\nvirsh -q autostart ${name} && virsh -q start ${name}`,
+      `cat > /tmp/vm.xml <<'END'\n${xml}\nEND\nvirsh -q define /tmp/vm.xml && virsh -q autostart ${name} && virsh -q start ${name}`,
     );
 
   async function adoptInPlace(vm: string): Promise<void> {
@@ -136,7 +136,10 @@ describe.runIf(process.arch === "x64")("vm adopt in place", { timeout: 300_000 }
 
   it("moves a VM on an isolated network only after the setting that the refusal names", async () => {
     for (const node of product.ids)
-      await on(node, "echo '<network><name>lonely</name></network>' | virsh net-create /dev/stdin");
+      await on(
+        node,
+        "echo '<network><name>lonely</name></network>' > /tmp/net.xml && virsh net-create /tmp/net.xml",
+      );
     const nic = "<interface type='network'><source network='lonely'/><model type='virtio'/></interface>";
     // The gate refuses the storage to libvirt's user, unless a released VM needs it.
     const xml = domainXml(guestOf(2)).replace("<serial type", `${nic}$&`);
