@@ -13,7 +13,7 @@ function adoptionCase(name: string, about: string, play: Play): Generator {
   return inRounds({
     name: `adoption-${name}`,
     about,
-    tokens: 45,
+    tokens: 41,
     vms: 1,
     once: true,
     play(round) {
@@ -47,12 +47,12 @@ const cutOff = adoptionCase(
   "The host of an adopted domain is cut off, and may be frozen. The VM starts elsewhere only once that host is confirmed to be off.",
   (round, { vm, host }) => {
     const at = AT + round.between(0.2, 3);
-    round.isolate(at, host, 14);
-    if (round.random.chance(0.5)) round.pause(at, host, "all", 14);
-    round.at(AT + 26, { kind: "expect-started", vm, times: 1, withinUs: round.us(27), node: host });
-    round.powerCut(AT + 27, host, 9);
-    round.at(AT + 31, { kind: "confirm-off", node: host });
-    round.expectStarts(AT + 27, AT + 35.5, 1, [vm]);
+    round.isolate(at, host, 12);
+    if (round.random.chance(0.5)) round.pause(at, host, "all", 12);
+    round.at(AT + 21, { kind: "expect-started", vm, times: 1, withinUs: round.us(22), node: host });
+    round.powerCut(AT + 22, host, 9);
+    round.at(AT + 26, { kind: "confirm-off", node: host });
+    round.expectStarts(AT + 22, AT + 30.5, 1, [vm]);
   },
 );
 
@@ -62,7 +62,7 @@ const hostNetworks = inRounds({
   name: "host-networks",
   about:
     "Three VMs are on NAT. vm1 stays on its host whatever happens to that, vm2 may leave its network, and vm3 dates from 1.1.0.",
-  tokens: 45,
+  tokens: 41,
   vms: 3,
   once: true,
   setup: {
@@ -79,7 +79,7 @@ const hostNetworks = inRounds({
     );
     round.at(25, { kind: "expect-started", vm: "vm3", times: 1, withinUs: round.us(15) });
     round.at(25, { kind: "expect-unbroken", vm: "vm2", forUs: round.us(0.1) });
-    round.at(44, { kind: "expect-started", vm: "vm1", times: 0, withinUs: 0, node: 1 });
+    round.at(40.5, { kind: "expect-started", vm: "vm1", times: 0, withinUs: 0, node: 1 });
   },
 });
 
