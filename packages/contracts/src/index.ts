@@ -39,6 +39,7 @@ export * from "./vm/copy-notes.ts";
 export * from "./vm/devices.ts";
 export * from "./vm/disk-doubts.ts";
 export * from "./vm/disks.ts";
+export * from "./vm/binding.ts";
 export * from "./vm/features.ts";
 export * from "./vm/image-choice.ts";
 export * from "./vm/record.ts";

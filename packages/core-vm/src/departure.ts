@@ -3,9 +3,10 @@ import { STOP_RETRY_US } from "./master/states/migrating.ts";
 import { isLeftBehind, isStillHere, staysBehind } from "./agent/host-stop.ts";
 import type { VmFacts } from "./agent/facts.ts";
 import type { VmHostState } from "./agent/state.ts";
+import { indexOf } from "./cluster/vm-index.ts";
 import type { RelocatorState } from "./master/state.ts";
 import { isLeaving } from "./master/queries.ts";
-import { samePlacement } from "./placement.ts";
+import { reliesOnWatchdog, samePlacement } from "./placement.ts";
 import { hasFailed, sortedValues } from "@quorate/core-step";
 
 export interface Departure {
@@ -24,16 +25,30 @@ const OTHERS_WAIT_US = 10_000_000;
 /** The notifier needs up to 3 s to see a forced stop, and sends its message 5 s later. */
 const NOTIFY_WAIT_US = 10_000_000;
 
+/** A commit takes milliseconds. One that has not succeeded by then, as on a full disk, must not hold up a poweroff. */
+const MARKS_WAIT_US = 20_000_000;
+
+type Votes = Pick<ClusterConfig, "nodes" | "quorumVotes"> & { hasWitness?: boolean };
+
+/** Returns the other members that are not being stopped. */
+function stayingHosts(relocator: RelocatorState): NodeId[] {
+  const members = relocator.quorumStatus?.members ?? [];
+  return members.filter((node) => node !== relocator.config.node && !isLeaving({ state: relocator }, node));
+}
+
+/** Whether the hosts that stay have no quorum without this one. */
+export function takesQuorum(relocator: RelocatorState, { nodes, quorumVotes, hasWitness }: Votes): boolean {
+  const staying = stayingHosts(relocator);
+  const votes = nodes.filter(({ id }) => staying.includes(id)).reduce((sum, each) => sum + each.votes, 0);
+  return votes + (hasWitness === true ? 1 : 0) < quorumVotes;
+}
+
 /**
  * Decides whether a stopping host may leave the view. It may not while it has VMs to move or shut down, nor while other
- * stopping hosts need its vote: without a quorum a guest cannot reach its disk, and so cannot shut down.
+ * stopping hosts need its vote: without a quorum a guest cannot reach its disk, and so cannot shut down. If it takes the
+ * quorum away, it also waits until the VMs of the hosts that stay run on without one (ADR 114).
  */
-export function departureOf(
-  host: VmHostState,
-  relocator: RelocatorState,
-  { nodes, quorumVotes, hasWitness }: Pick<ClusterConfig, "nodes" | "quorumVotes"> & { hasWitness?: boolean },
-  nowUs: number,
-): Departure {
+export function departureOf(host: VmHostState, relocator: RelocatorState, nowUs: number): Departure {
   const { leaving, config } = host;
   const all = sortedValues(host.vms);
   const here = all.filter((facts) => isStillHere(facts) && !mayStay(host, facts, nowUs));
@@ -54,9 +69,13 @@ export function departureOf(
     return { left, waits: `waits for the VMs of node ${busy.join(", node ")}`, mayGo: false };
   // Within a token, hosts that were stopped at the same moment have reported that too.
   if (nowUs < leaving.sinceUs + config.tokenUs) return { left, waits: null, mayGo: false };
-  const staying = members.filter((node) => !isLeaving({ state: relocator }, node));
-  const votes = nodes.filter(({ id }) => staying.includes(id)).reduce((sum, each) => sum + each.votes, 0);
-  if (votes + (hasWitness === true ? 1 : 0) >= quorumVotes) return { left, waits: null, mayGo: true };
+  if (leaving.takesQuorum !== true) return { left, waits: null, mayGo: true };
+  const staying = stayingHosts(relocator);
+  const unmarked = staying.filter((node) => lacksMarks(relocator, node));
+  if (unmarked.length > 0 && nowUs < (leaving.awaitsMarksSinceUs ?? nowUs) + MARKS_WAIT_US) {
+    const waits = `waits until the VMs of node ${unmarked.join(", node ")} can run on without a quorum`;
+    return { left, waits, mayGo: false };
+  }
   const isNext = nowUs < leaving.sinceUs + OTHERS_WAIT_US;
   const dependent = busy.filter((node) => isNext || !staying.includes(node));
   if (dependent.length === 0) return { left, waits: null, mayGo: true };
@@ -91,6 +110,16 @@ function arrivingAt({ cluster: { reports } }: RelocatorState, { vm, record }: Vm
 
 function hasVms({ cluster: { reports } }: RelocatorState, node: NodeId): boolean {
   return reports[node]?.copies.some(({ placement, stays }) => placement !== null && stays !== true) === true;
+}
+
+/** A hold is never marked, and neither is a VM that relies on the watchdog. */
+function lacksMarks({ cluster }: RelocatorState, node: NodeId): boolean {
+  const { instances, records } = indexOf(cluster).at.get(node) ?? {};
+  return [...(instances?.values() ?? [])].some(({ vm, placement, unprotected }) => {
+    const record = records?.get(vm);
+    if (placement === null || unprotected === true) return false;
+    return record === undefined || (record.started?.hold === undefined && !reliesOnWatchdog(record));
+  });
 }
 
 function progressOf({ orders, forcedOff }: VmHostState, { vm, instance, movedTo, stop }: VmFacts): string {

@@ -12,7 +12,7 @@ import {
   type VmId,
   type VmRecord,
 } from "@quorate/contracts";
-import { FIRST_PLACEMENT, isGated, isGivenUp, samePlacement, startedFrom } from "./placement.ts";
+import { FIRST_PLACEMENT, isFencedByLease, isGivenUp, samePlacement, startedFrom } from "./placement.ts";
 import type { DesiredVms, StoredRecord } from "./cluster/cluster-vms.ts";
 
 /** The fields of a record that commands set. An undefined value resets a policy. */
@@ -93,7 +93,8 @@ export function withDesired(stored: StoredRecord | undefined, desired: DesiredVm
   const runs = record.released === null && "definition" in settings ? { started } : {};
   const next = { ...record, ...settings, ...runs, applied: desired.serial };
   // The result names the old host for as long as the VM can start only after proof that this host is off.
-  const isMoved = isNewVm && (record.released !== null || isGated(record) || next.storage === "local");
+  const isMoved =
+    isNewVm && (record.released !== null || isFencedByLease(record) || next.storage === "local");
   if (!isMoved || node === desired.node) return { node, record: next };
   const { watchdogUs: _ofTheOldHost, ...moved } = next;
   return { node: desired.node, record: moved };
@@ -135,7 +136,13 @@ export function afterCommand(
   const isBehind = before !== undefined && stored !== undefined && lacksCommands(stored.record, before);
   const earlier = isBehind ? settingsAfter(stored.record.applied, before) : {};
   const endsToolStart = "wanted" in command.settings && record.onlyByTool === true;
-  const settings = { ...(endsToolStart && { onlyByTool: undefined }), ...command.settings };
+  // Another host may be given the VM before its own hears of this, and a later command may make the disk local again.
+  const endsSoleHost = record.storage === "local" && command.settings.storage === "shared";
+  const settings = {
+    ...(endsToolStart && { onlyByTool: undefined }),
+    ...command.settings,
+    ...(endsSoleHost && { soleHost: undefined }),
+  };
   const marks = Object.fromEntries(Object.keys(settings).map((field) => [field, serial]));
   return {
     ...before,
@@ -165,7 +172,11 @@ export function afterCreation(
     ...((before ?? stored) !== undefined && { lastRun: { node, withMib: 0 } }),
     ...(wasHandedBack && { handedBack: undefined }),
   };
-  const settings = { ...reset, ...creation.settings };
+  // A silent host may run a VM that had this name, or that this one was.
+  const isFirst =
+    (before ?? stored) === undefined && (renamedFrom === undefined || creation.settings.soleHost === node);
+  const sole = creation.settings.storage === "local" && { soleHost: isFirst ? node : undefined };
+  const settings = { ...reset, ...creation.settings, ...sole };
   const unplaced = { ...settings, placement: FIRST_PLACEMENT, revision: 0, released: { to: null } };
   const start = stored ?? (before === undefined ? { node, record: unplaced } : undefined);
   const entry = afterCommand(start, before, { by, settings });
@@ -248,7 +259,7 @@ export function recordChange(
   }
   // A host is removed from the node list only after it is fenced, so its gated VMs are cut off.
   const isOrphan = !writer.nodes.includes(current.node);
-  const isOver = base.released?.to === null || (isOrphan && base.released === null && isGated(base));
+  const isOver = base.released?.to === null || (isOrphan && base.released === null && isFencedByLease(base));
   const isIdle =
     record.wanted === "undefined" || (record.wanted === "stopped" && record.storage === "shared");
   const takesOver = isOrphan ? writer.isMaster && isIdle : current.node === writer.node;

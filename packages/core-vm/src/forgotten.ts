@@ -5,10 +5,10 @@
 import type { NodeId, VmId } from "@quorate/contracts";
 import { desiredOf, isDone, isOfPredecessor } from "./desired.ts";
 import type { DesiredVms, StoredRecord } from "./cluster/cluster-vms.ts";
-import { isGated } from "./placement.ts";
+import { isFencedByLease } from "./placement.ts";
 
 function mayRunUnfenced({ record }: StoredRecord): boolean {
-  return record.released === null && (!isGated(record) || record.unprotected !== undefined);
+  return record.released === null && !isFencedByLease(record);
 }
 
 /** Returns the managed VMs that have the UUID or a disk of this forgotten VM and wait for it to end. */

@@ -3,10 +3,11 @@ import {
   type DiskKeys,
   type GuardedVm,
   type HostNames,
+  isLeftUnprotected,
   type NodeId,
   quotedForShell,
-  type Replication,
   replicatedStorage,
+  type Replication,
   runningDefinition,
 } from "@quorate/contracts";
 import type { ClusterVms, StoredRecord } from "./cluster/cluster-vms.ts";
@@ -90,7 +91,9 @@ function entriesOf(vms: readonly StoredRecord[], view: GuardView): GuardedVm[] {
       name,
       uuid: identities[0]?.uuid ?? before?.uuid ?? "",
       // No other host starts an unprotected VM, and its administrator may have stopped Quorate.
-      isFree: isHere && (unprotected?.stage === "open" || handedBack !== undefined),
+      isFree:
+        isHere &&
+        ((unprotected?.stage === "open" && isLeftUnprotected(stored.record)) || handedBack !== undefined),
       text: refusalText(stored, view),
       diskKeys: [...new Set(diskKeys)],
     };

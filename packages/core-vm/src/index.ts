@@ -9,7 +9,6 @@ export type {
   VmStep,
 } from "./agent/operations.ts";
 export { fenceStatesOf } from "./agent/fence-states.ts";
-export { runsUnprotected } from "./agent/facts.ts";
 export { createVmHostState, type VmHostState } from "./agent/state.ts";
 export { domainStateOf, identityOf } from "./agent/unmanaged.ts";
 export { stepVmHost, type VmHostInput } from "./agent/step.ts";

@@ -18,7 +18,7 @@ import type {
   UnchangedReport,
   StepArguments,
 } from "@quorate/contracts";
-import { type Departure, departureOf } from "./departure.ts";
+import { type Departure, departureOf, takesQuorum } from "./departure.ts";
 import { stepVmHost, type VmHostInput } from "./agent/step.ts";
 import type { GateOpening, VmOutcome, VmStep } from "./agent/operations.ts";
 import { createVmHostState, type VmHostState } from "./agent/state.ts";
@@ -146,13 +146,14 @@ export class VmsLoop {
   leave(
     leftUs: number,
     votes: Pick<ClusterConfig, "nodes" | "quorumVotes">,
-    how: Omit<LeaveRequest, "leftUs"> = {},
+    how: Omit<LeaveRequest, "leftUs" | "takesQuorum"> = {},
   ): Departure {
     const isNew = this.#host.leaving === null;
-    this.toHost({ kind: "leave", leftUs, ...how });
-    if (isNew) this.#deps.reportChanged();
     const hasWitness = this.#quorum?.view.members.some(({ node }) => node === this.#quorum?.witness) === true;
-    return departureOf(this.#host, this.#relocator, { ...votes, hasWitness }, this.#deps.nowUs());
+    const endsQuorum = how.stopsCluster !== true && takesQuorum(this.#relocator, { ...votes, hasWitness });
+    this.toHost({ kind: "leave", leftUs, ...how, takesQuorum: endsQuorum });
+    if (isNew) this.#deps.reportChanged();
+    return departureOf(this.#host, this.#relocator, this.#deps.nowUs());
   }
 
   /**

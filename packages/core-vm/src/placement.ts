@@ -19,6 +19,11 @@ export function isGated({ gated, started }: VmRecord): boolean {
   return gated && started?.gated !== false;
 }
 
+/** Like `isGated`, but false too while the gates may be open without an end. */
+export function isFencedByLease(record: VmRecord): boolean {
+  return isGated(record) && record.unprotected === undefined;
+}
+
 /** Whether the running instance or the next start has a disk that is fenced by its storage. */
 export function usesFencingStorage({ fencedByStorage, started }: VmRecord): boolean {
   return fencedByStorage === true || started?.fencedByStorage === true;

@@ -4,6 +4,7 @@
  */
 import {
   type ClusterConfig,
+  isLeftUnprotected,
   keptNetworksOf,
   type NodeId,
   type Peer,
@@ -66,7 +67,7 @@ export function shouldWithdraw(
     !needsFence(record) &&
     unserved[record.vm] === undefined &&
     (network.cutOff[record.vm] ?? []).length === 0;
-  if (records.some((record) => record.unprotected !== undefined || isHealthy(record))) return false;
+  if (records.some((record) => isLeftUnprotected(record) || isHealthy(record))) return false;
   // A host that has ring 0 keeps its quorum without this one.
   const others = peers.filter(isJoined).flatMap(({ node }) => reports[node] ?? []);
   const heirs = others.filter(({ withoutRingZero }) => withoutRingZero !== true);

@@ -171,7 +171,7 @@ describe("a host that stops", () => {
     const mayGoAfter = (seconds: number) => {
       leave();
       bench.run(seconds * 1_000_000);
-      return departureOf(bench.state, relocator, { nodes: [], quorumVotes: 2 }, bench.nowUs).mayGo;
+      return departureOf(bench.state, relocator, bench.nowUs).mayGo;
     };
     expect([mayGoAfter(6), mayGoAfter(6)]).toEqual([false, true]);
   });

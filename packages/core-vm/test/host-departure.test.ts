@@ -1,6 +1,7 @@
 import type { NodeId } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
+import { takesQuorum } from "../src/departure.ts";
 import { createRelocatorState, departureOf } from "../src/index.ts";
 import { HostBench, OURS, recordAt, run, running } from "./support/host-bench.ts";
 import { instance, TOKEN_US } from "./support/master-bench.ts";
@@ -74,7 +75,7 @@ describe("the departure of a host", () => {
   };
   /** Returns the departure of node 1, which has no VM left, given these reports from the other hosts. */
   const ask = (
-    others: Record<NodeId, { leaving?: boolean; busy?: boolean }>,
+    others: Record<NodeId, { leaving?: boolean; busy?: boolean; isMarked?: boolean }>,
     seconds = 1,
     hasWitness = false,
   ) => {
@@ -82,16 +83,19 @@ describe("the departure of a host", () => {
     bench.copies = [];
     bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
     bench.run(1_000_000);
-    bench.input({ kind: "leave", leftUs: 600_000_000 });
-    for (let second = 0; second < seconds; second += 1) {
-      bench.run(1_000_000);
-      bench.input({ kind: "leave", leftUs: 600_000_000 });
-    }
     const reports = Object.fromEntries(
-      Object.entries(others).map(([node, { leaving = false, busy = false }]) => {
+      Object.entries(others).map(([node, { leaving = false, busy = false, isMarked = false }]) => {
         const [report] = bench.reports.slice(-1);
         if (report === undefined) throw new Error("no report");
-        return [node, { ...report, node: Number(node), leaving, copies: busy ? [instance()] : [] }];
+        return [
+          node,
+          {
+            ...report,
+            node: Number(node),
+            leaving,
+            copies: busy ? [instance({ unprotected: isMarked })] : [],
+          },
+        ];
       }),
     );
     const quorumStatus = {
@@ -105,14 +109,20 @@ describe("the departure of a host", () => {
       cluster: { revision: 1, reports, replica: [] },
       quorumStatus,
     };
-    return departureOf(bench.state, relocator, { ...votes, hasWitness }, bench.nowUs);
+    const request = { leftUs: 600_000_000, takesQuorum: takesQuorum(relocator, { ...votes, hasWitness }) };
+    bench.input({ kind: "leave", ...request });
+    for (let second = 0; second < seconds; second += 1) {
+      bench.run(1_000_000);
+      bench.input({ kind: "leave", ...request });
+    }
+    return departureOf(bench.state, relocator, bench.nowUs);
   };
 
   it("waits for its own VMs", () => {
     const bench = running();
     bench.input({ kind: "leave", leftUs: 600_000_000 });
     const relocator = createRelocatorState(relocatorConfig(1, 0));
-    const departure = departureOf(bench.state, relocator, votes, bench.nowUs);
+    const departure = departureOf(bench.state, relocator, bench.nowUs);
     expect(departure).toEqual({
       left: [{ vm: "a", now: mentioning("waits", "move") }],
       waits: null,
@@ -123,7 +133,7 @@ describe("the departure of a host", () => {
       bench.input({ kind: "leave", leftUs: 600_000_000 });
       bench.run(TOKEN_US, "none");
     }
-    expect(departureOf(bench.state, relocator, votes, bench.nowUs).mayGo).toBe(true);
+    expect(departureOf(bench.state, relocator, bench.nowUs).mayGo).toBe(true);
   });
 
   it("is not delayed by VMs with local disks that stay behind, and ends none of them", () => {
@@ -139,7 +149,7 @@ describe("the departure of a host", () => {
       bench.run(1_000_000);
     }
     const relocator = createRelocatorState(relocatorConfig(1, 0));
-    const departure = departureOf(bench.state, relocator, votes, bench.nowUs);
+    const departure = departureOf(bench.state, relocator, bench.nowUs);
     expect(departure).toEqual({ left: [], waits: null, mayGo: true });
     expect(bench.copies).toMatchObject([{ vm: "a", state: "running" }]);
   });
@@ -151,17 +161,17 @@ describe("the departure of a host", () => {
     leave();
     bench.run(100_000);
     const relocator = createRelocatorState(relocatorConfig(1, 0));
-    expect(departureOf(bench.state, relocator, votes, bench.nowUs).mayGo).toBe(false);
+    expect(departureOf(bench.state, relocator, bench.nowUs).mayGo).toBe(false);
     bench.assign([stays], { clears: true });
     bench.run(300_000);
-    expect(departureOf(bench.state, relocator, votes, bench.nowUs)).toMatchObject({ left: [], mayGo: true });
+    expect(departureOf(bench.state, relocator, bench.nowUs)).toMatchObject({ left: [], mayGo: true });
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ vm: "a", state: "running", stays: true }]);
   });
 
   it("leaves VMs running that have not migrated in time, if the node will be back soon", () => {
     const bench = running();
     const relocator = createRelocatorState(relocatorConfig(1, 0));
-    const mayGo = () => departureOf(bench.state, relocator, votes, bench.nowUs).mayGo;
+    const mayGo = () => departureOf(bench.state, relocator, bench.nowUs).mayGo;
     const endUs = bench.nowUs + 30_000_000;
     const leave = (seconds: number) => {
       for (let second = 0; second < seconds; second += 1) {
@@ -187,7 +197,7 @@ describe("the departure of a host", () => {
         bench.assign(bench === idle ? [] : [run()], { clears: true });
         bench.run(1_000_000);
       }
-      return departureOf(bench.state, relocator, votes, bench.nowUs).mayGo;
+      return departureOf(bench.state, relocator, bench.nowUs).mayGo;
     };
     const idle = new HostBench();
     expect(advance(idle, 1)).toBe(true);
@@ -216,8 +226,16 @@ describe("the departure of a host", () => {
   });
 
   it("waits briefly for hosts that it would leave without a quorum, because they may be stopped next", () => {
-    expect(ask({ 2: { busy: true } }).mayGo).toBe(false);
-    expect(ask({ 2: { busy: true } }, 12).mayGo).toBe(true);
+    expect(ask({ 2: { busy: true, isMarked: true } }).mayGo).toBe(false);
+    expect(ask({ 2: { busy: true, isMarked: true } }, 12).mayGo).toBe(true);
+  });
+
+  it("waits a limited time until their VMs run on without a quorum", () => {
+    expect(ask({ 2: { busy: true } }, 12)).toMatchObject({
+      mayGo: false,
+      waits: mentioning("node 2", "quorum"),
+    });
+    expect(ask({ 2: { busy: true } }, 22).mayGo).toBe(true);
   });
 
   it("counts the witness's vote", () => {

@@ -23,8 +23,8 @@ describe("vm protect and vm unprotect", () => {
     expect(chosen("all", false)).toEqual(["web 2", "open 2"]);
   });
 
-  it("need all hosts only to unprotect a VM that is protected", () => {
-    expect(() => chosen(["web"], false, [4, 8])).toThrow(refusal("MACHINE_BUSY", "nodes 4 and 8 are away"));
+  it("need a master only to unprotect a VM that is protected", () => {
+    expect(chosen(["web"], false, [8])).toHaveLength(1);
     expect(() => chosen("all", false, null)).toThrow(refusal("MACHINE_BUSY", "no master"));
     expect(chosen(["open"], false, [8])).toEqual(["open 2"]);
     expect(chosen(["web"], true, null)).toEqual(["web 2"]);
@@ -56,10 +56,10 @@ describe("vm release", () => {
     expect([changes(false), changes(true)]).toEqual([["web"], ["open", "gone"]]);
   });
 
-  it("needs the VM's host, and all hosts if it has to unprotect the VM", () => {
+  it("needs the VM's host, and no other", () => {
     expect(() => plan("off", [8, 4])).toThrow(refusal("MACHINE_BUSY", "Node 4 is away, and off is there"));
     expect(() => plan("gone", [2], true)).toThrow(refusal("MACHINE_BUSY", "gone is there"));
-    expect(() => plan("web", [8])).toThrow(refusal("MACHINE_BUSY", "Node 8", "needs all hosts"));
+    expect(plan("web", [8]).changesProtection).toBe(true);
     expect([plan("off", [8]), plan("open", [8]), plan("gone", [8], true)].map(({ node }) => node)).toEqual([
       4, 2, 2,
     ]);

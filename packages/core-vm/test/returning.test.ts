@@ -101,10 +101,7 @@ describe("the host", () => {
   it("leaves only once the VM's stored record says that the node will return", () => {
     const bench = running();
     const relocator = createRelocatorState(relocatorConfig(1, 0));
-    const mayGo = () => {
-      const votes = { nodes: [], quorumVotes: 0 };
-      return departureOf(bench.state, relocator, votes, bench.nowUs).mayGo;
-    };
+    const mayGo = () => departureOf(bench.state, relocator, bench.nowUs).mayGo;
     bench.held.add("save-records");
     leave(bench);
     bench.run(200_000);
@@ -124,7 +121,7 @@ describe("the host", () => {
       bench.run(1_000_000);
     }
     const relocator = createRelocatorState(relocatorConfig(1, 0));
-    expect(departureOf(bench.state, relocator, { nodes: [], quorumVotes: 0 }, bench.nowUs).mayGo).toBe(true);
+    expect(departureOf(bench.state, relocator, bench.nowUs).mayGo).toBe(true);
   });
 
   it("does not announce its return while another VM is still to move, so that nothing waits if it dies then", () => {

@@ -2,8 +2,8 @@ import type { VmOrder, VmRecord } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { refusalsToUnprotect } from "../src/index.ts";
-import { HostBench, OURS, recordAt, run, running } from "./support/host-bench.ts";
-import { instance, MasterBench, OLD, record, withRunningVm } from "./support/master-bench.ts";
+import { HostBench, OURS, recordAt, running } from "./support/host-bench.ts";
+import { instance, MasterBench, record, withRunningVm } from "./support/master-bench.ts";
 import { failed } from "./support/model.ts";
 
 const recordOn = (bench: HostBench) => bench.reports.at(-1)?.records[0];
@@ -28,7 +28,7 @@ function unprotected(): HostBench {
 }
 
 describe("a host that is asked to make a VM unprotected", () => {
-  it("opens an endless gate only after the master confirms that all hosts have the mark, and that is stored", () => {
+  it("opens an endless gate only after the master confirms that the mark is committed, and that is stored", () => {
     const bench = running();
     requestProtection(bench, false);
     bench.run(2_000_000);
@@ -53,7 +53,7 @@ describe("a host that is asked to make a VM unprotected", () => {
     expect(isEndless(bench)).toBe(false);
   });
 
-  it("abandons the request when not all hosts store the mark", () => {
+  it("abandons the request when the mark is not committed", () => {
     const bench = running();
     requestProtection(bench, false);
     bench.run(9_000_000);
@@ -140,35 +140,10 @@ describe("a host that is asked to make a VM unprotected", () => {
     bench.answerAll();
     expect(bench.kinds()).toEqual(["shut-gates"]);
   });
-
-  it("keeps another host's mark until a master removes it", () => {
-    const bench = running();
-    const mark = { vm: "b", node: 3, placement: OLD, revision: 4 };
-    bench.assign([run()], { marks: { add: [mark], remove: [] } });
-    bench.assign([run()]);
-    bench.assign([run()], { marks: { add: [], remove: [{ ...mark, revision: 2 }] } });
-    expect(bench.reports.at(-1)?.marks).toEqual([mark]);
-    bench.assign([run()], { marks: { add: [], remove: [mark] } });
-    expect(bench.reports.at(-1)?.marks).toBeUndefined();
-  });
 });
 
 describe("the master of an unprotected VM", () => {
   const FLAGGED = { revision: 2, unprotected: { revision: 2, stage: "open" as const } };
-  const MARK = { vm: "a", node: 2, placement: OLD, revision: 2 };
-  const store = (master: MasterBench, nodes: number[]) => {
-    for (const node of nodes) Object.assign(master.hosts.get(node) ?? {}, { change: { marks: [MARK] } });
-    master.advance([1, 2, 3]);
-  };
-
-  it("has every host store the mark before it confirms that to the owner", () => {
-    const master = withRunningVm({ ...FLAGGED, unprotected: { revision: 2, stage: "asked" } });
-    expect(master.assignments.get(3)?.marks).toEqual({ add: [MARK], remove: [] });
-    store(master, [1, 2]);
-    expect(master.orderTo(2)).not.toHaveProperty("marked");
-    store(master, [3]);
-    expect(master.orderTo(2)).toMatchObject({ marked: true });
-  });
 
   it("switches no host off for it, and starts it elsewhere only on an operator's confirmation", () => {
     const master = withRunningVm({ ...FLAGGED, gated: false, watchdogUs: undefined }, { devices: [2] });
@@ -195,7 +170,7 @@ describe("the master of an unprotected VM", () => {
     const master = new MasterBench({ nodes: [1, 3] });
     master.members = [1, 3];
     const other = record({ vm: "b", gated: false, released: { to: null } });
-    master.hosts.set(1, { copies: [], records: [other], change: { marks: [MARK] } });
+    master.hosts.set(1, { copies: [], records: [other], change: {} });
     master.replica([{ node: 2, record: record(FLAGGED) }]);
     master.advance([1, 3], 3_000_000);
     expect(Object.keys(master.state.blocked)).toEqual(["a"]);
@@ -203,23 +178,6 @@ describe("the master of an unprotected VM", () => {
     master.advance([1, 3], 100_000);
     const order = master.orderTo(1) ?? master.orderTo(3);
     expect(order?.kind === "run" && order.waitUs > 0).toBe(true);
-  });
-
-  it("relies on its own host's mark when it knows only an older record", () => {
-    const master = new MasterBench();
-    master.hosts.set(1, { copies: [], records: [], change: { marks: [MARK] } });
-    master.fence(2);
-    master.replica([{ node: 2, record: record() }]);
-    master.advance([1, 3], 5_000_000);
-    expect([master.blockedFor(), master.runsAt()]).toEqual(["VM_NEEDS_HUMAN", []]);
-  });
-
-  it("has the marks removed when a newer record has ended them", () => {
-    const master = withRunningVm(FLAGGED);
-    store(master, [1, 2, 3]);
-    master.hosts.set(2, { copies: [instance()], records: [record({ revision: 3 })], change: {} });
-    master.advance([1, 2, 3]);
-    expect(master.assignments.get(3)?.marks).toEqual({ add: [], remove: [MARK] });
   });
 
   it("neither moves it nor has it shut down when its host is stopped", () => {

@@ -82,7 +82,7 @@ describe("the watchdog of a host", () => {
     const bench = ordered({ gated: false });
     bench.run(1_000_000);
     const relocator = createRelocatorState(relocatorConfig(1, 0));
-    const mayGo = () => departureOf(bench.state, relocator, { nodes: [], quorumVotes: 0 }, bench.nowUs).mayGo;
+    const mayGo = () => departureOf(bench.state, relocator, bench.nowUs).mayGo;
     // The master gives no order, so the host ends the VM at its own deadline.
     const endUs = bench.nowUs + 20_000_000;
     do {

@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CLEAR_REPLICATION_MARKER, IPSEC_REQID } from "@quorate/contracts";
+import { CLEAR_REPLICATION_MARKER, IPSEC_REQID, VmRecordSchema } from "@quorate/contracts";
 import { temporaryDirectory } from "@quorate/testing";
 import { beforeEach, expect, it } from "vitest";
 import {
@@ -26,7 +26,7 @@ function run(script: string, { dpkgStatus = 0, policies = "" } = {}) {
   const manager = `format=deb; package() { if [ "$1" = field ]; then echo 1.1.0; else touch installed; [ ${dpkgStatus} = 0 ] || fail dpkg; fi; }`;
   const input = `${standIns}\n${script}`
     .replaceAll("/run/quorate-setup.lock", join(directory, "lock"))
-    .replaceAll(/\/run\/quorate|\/var\/cache\/quorate\/packages/g, directory)
+    .replaceAll(/\/run\/quorate|\/var\/cache\/quorate\/packages|\/var\/lib\/quorate\/machines/g, directory)
     .replace(/^package\(\) \{[^]*?^\}/m, () => manager);
   writeFileSync(join(directory, "script"), input);
   const { status } = spawnSync("sh", [join(directory, "script")]);
@@ -43,6 +43,16 @@ it("a repeated downgrade keeps an installation's request for clear replication, 
   expect(run(CLEAR_REPLICATION_SCRIPT).marker).toBe(marker);
   expect(run(WITHDRAW_CLEAR_REPLICATION_SCRIPT).marker).toBe(marker);
   expect(run(ALLOW_ENCRYPTION_SCRIPT).marker).toBeUndefined();
+});
+
+it("a host is not ready for 1.1.0 while it has a mark of Quorate's own", () => {
+  const statusWith = (mark: object) => {
+    const unprotected = VmRecordSchema.shape.unprotected.parse({ revision: 2, stage: "open", ...mark });
+    const records = [{ unprotected, moved: { cause: "drain" } }];
+    writeFileSync(join(directory, "records.state"), JSON.stringify({ records }));
+    return run(CLEAR_REPLICATION_SCRIPT).status;
+  };
+  expect([statusWith({ cause: "disk" }), statusWith({})]).toEqual([1, 0]);
 });
 
 it("an installation that fails lets its host encrypt again, without the command that began it", () => {

@@ -62,7 +62,11 @@ export function known(change: Partial<KnownVms> = {}): KnownVms {
       4,
       [
         record("db", { memoryMib: 4096, vcpus: 2, prio: 5, released: { to: null } }),
-        record("disk", { storage: "local", gated: false }),
+        record("disk", {
+          storage: "local",
+          gated: false,
+          unprotected: { revision: 1, stage: "open", cause: "disk" },
+        }),
         record("gone", { wanted: "undefined", released: { to: null } }),
         record("raw", { gated: false }),
         record("web", { placement: { term: 2, number: 7 }, released: { to: null } }),

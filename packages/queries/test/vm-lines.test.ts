@@ -16,12 +16,12 @@ import { GIVEN, known, record, report, WAITS } from "./vm-fixture.ts";
 describe("managed VMs", () => {
   it("are listed in one table, with what each waits for and which ones a lease cannot fence", () => {
     expect(vmTable(vmLines(known(), known()))).toBe(
-      `NAME  NODE  STATE    WANTED   PRIO  MEMORY    VCPUS  RELOCATABLE
-db    -     stopped  running  5     4096 MiB  2      yes
-disk  4     running  running  0     96 MiB    1      no: local disk
-old   -     stopped  stopped  0     96 MiB    1      yes
-raw   4     running  running  0     96 MiB    1      not by lease
-web   2     running  running  0     96 MiB    1      yes
+      `NAME  NODE  STATE    WANTED   PRIO  MEMORY    VCPUS  WITHOUT QUORUM  RELOCATABLE
+db    -     stopped  running  5     4096 MiB  2      pauses          yes
+disk  4     running  running  0     96 MiB    1      runs on         no: local disk
+old   -     stopped  stopped  0     96 MiB    1      pauses          yes
+raw   4     running  running  0     96 MiB    1      pauses          not by lease
+web   2     running  running  0     96 MiB    1      pauses          yes
 ${WAITS}
 disk: disk vda is on this host only (/var/disk.img)
 disk: to keep a copy of its local disks on a second host: quorate vm replicate disk

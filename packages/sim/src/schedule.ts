@@ -43,6 +43,8 @@ export type VmCommand =
   | "stop"
   | "forget"
   | "define"
+  /** The new definition has a local disk. */
+  | "define-local"
   | "rename"
   | "hold"
   | "end-hold"
@@ -199,7 +201,7 @@ export type FaultKind =
   /** The operator hands the mastership to this node. */
   | { kind: "move"; target: NodeRef }
   /** The operator stops Quorate cleanly on this node and starts it again after `downUs`. */
-  | { kind: "drain"; node: NodeRef; downUs: number; keepsVms?: true }
+  | { kind: "drain"; node: NodeRef; downUs: number; keepsVms?: true; powersOff?: true }
   /** The operator changes the configuration, retrying for ten seconds while the change is refused. */
   | { kind: "set-prio"; node: NodeRef; prio: number }
   | { kind: "set-votes"; node: NodeRef; votes: number }

@@ -1,5 +1,6 @@
 import { seriesLength } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
+import { boundVms } from "../src/generators/bound.ts";
 import { fullDiskCases } from "../src/generators/full-disks.ts";
 import { leaseGrace } from "../src/generators/lease-grace.ts";
 import { migrations } from "../src/generators/migrations.ts";
@@ -38,6 +39,11 @@ describe("virtual machines in the simulated world", () => {
       expect(faults["vm-protection"]).toBeGreaterThan(0);
     },
   );
+
+  it.each(boundVms)("$name: $about", async ({ name }) => {
+    for (let seed = 1; seed <= SEEDS; seed += 1)
+      expect((await runSeed({ seed, generator: name, nodes: 3 })).violations, `seed ${seed}`).toEqual([]);
+  });
 
   it.each([
     ["machines-blip", 3],

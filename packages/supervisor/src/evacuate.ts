@@ -3,6 +3,7 @@ import { QuorateError } from "@quorate/contracts";
 import type { Bus, Logger } from "@quorate/runtime";
 import type { NodeRunOptions } from "./preflight.ts";
 import { stopLimitMs } from "./stop-limit.ts";
+import { doesHostStayUp } from "./stop-request.ts";
 
 const ASK_LIMIT_MS = 2000;
 const ASK_AGAIN_MS = 250;
@@ -29,11 +30,12 @@ export async function evacuate(
   // With a short stop timeout the VMs still get two thirds of it.
   const endMs = performance.now() + Math.min(mostMs, Math.max(limitMs - RESERVED_MS, (limitMs * 2) / 3));
   const lastLogged = new Map<string, string>();
+  let hostStaysUp = await doesHostStayUp();
   let heardMs = performance.now();
   for (;;) {
     const leftMs = Math.max(0, Math.round(endMs - performance.now()));
     try {
-      const request = { leftMs, keepsLocal: options.keepLocalMachines === true };
+      const request = { leftMs, keepsLocal: options.keepLocalMachines === true, hostStaysUp };
       const answer = await bus.request(
         "failover-actuator",
         "machine-leave",
@@ -43,7 +45,12 @@ export async function evacuate(
       );
       heardMs = performance.now();
       logProgress(answer, lastLogged, logger);
-      if (answer.mayGo) return;
+      if (answer.mayGo) {
+        // A poweroff may have begun meanwhile, which the VMs that were to stay would not survive.
+        if (!hostStaysUp || (await doesHostStayUp())) return;
+        hostStaysUp = false;
+        continue;
+      }
       if (leftMs === 0) {
         const names = answer.left.map(({ vm }) => vm).join(", ");
         return logger.warn(

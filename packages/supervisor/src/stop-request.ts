@@ -18,6 +18,8 @@ export interface StopRequest {
 
 /** If systemd does not answer in this time, the signal counts as a stop. */
 const ASK_LIMIT_MS = 2000;
+/** No answer costs the local VMs a shutdown, so a busy systemd gets longer for this one. */
+const STATE_LIMIT_MS = 10_000;
 
 /**
  * Waits for the first terminating signal and interprets it. SIGTERM and SIGINT mean stop, unless systemd is restarting
@@ -46,6 +48,18 @@ export async function waitForStopRequest(logger: Logger): Promise<StopRequest> {
     );
   }
   return { kind: "stop", by: signal, issuer };
+}
+
+/** Whether systemd says that it only stops this unit. In doubt the host is going down, and its guests are shut down. */
+export async function doesHostStayUp(): Promise<boolean> {
+  if (ownUnit() === null) return false;
+  // The exit code is 0 only for the state "running".
+  const state = await new Promise<string>((resolve) => {
+    execFile("systemctl", ["is-system-running"], { timeout: STATE_LIMIT_MS }, (_error, stdout) =>
+      resolve(stdout.trim()),
+    );
+  });
+  return ["running", "degraded", "starting"].includes(state);
 }
 
 function processIds(): number[] {

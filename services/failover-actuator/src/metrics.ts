@@ -1,5 +1,6 @@
+import { isLeftUnprotected } from "@quorate/contracts";
 import type { FailoverEvent, FailoverLoop } from "@quorate/core-failover";
-import { type VmsLoop, runsUnprotected } from "@quorate/core-vm";
+import type { VmsLoop } from "@quorate/core-vm";
 import type { Gate } from "@quorate/host";
 import { type Metrics, monotonicUs } from "@quorate/runtime";
 import type { StorageWatcher } from "./vm/watchers/storage-watcher.ts";
@@ -27,7 +28,8 @@ export function exportMetrics(
     (gauge) =>
       gauge.set(
         Object.values(vmLoop()?.host.vms ?? {}).filter(
-          (facts) => runsUnprotected(facts) && facts.record?.handedBack === undefined,
+          ({ record, isEndless }) =>
+            isEndless && record !== null && isLeftUnprotected(record) && record.handedBack === undefined,
         ).length,
       ),
   );

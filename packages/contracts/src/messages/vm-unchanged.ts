@@ -17,5 +17,9 @@ export const ReportWantedSchema = z.object({ sequence: z.int().min(0).optional()
 export type ReportWanted = z.infer<typeof ReportWantedSchema>;
 
 /** Repeats an assignment that the host has reported as adopted. */
-export const UnchangedAssignmentSchema = VmAssignmentSchema.omit({ clears: true, marks: true, orders: true });
+export const UnchangedAssignmentSchema = VmAssignmentSchema.omit({
+  clears: true,
+  mayMark: true,
+  orders: true,
+});
 export type UnchangedAssignment = z.infer<typeof UnchangedAssignmentSchema>;

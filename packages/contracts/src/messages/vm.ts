@@ -17,13 +17,7 @@ import { CopyReportSchema } from "../vm/replication.ts";
 import { MigrationBandwidthSchema, MigrationProgressSchema } from "../vm/migration.ts";
 import { FullDiskSchema, LowSpaceSchema } from "../vm/storage-space.ts";
 import { ProcessorSchema } from "../vm/processors.ts";
-import {
-  PlacementNameSchema,
-  UnprotectedMarkSchema,
-  ViewNameSchema,
-  VmIdSchema,
-  VmRecordSchema,
-} from "../vm/record.ts";
+import { PlacementNameSchema, ViewNameSchema, VmIdSchema, VmRecordSchema } from "../vm/record.ts";
 
 /**
  * The state of an instance.
@@ -101,7 +95,7 @@ export const InstanceReportSchema = z.object({
    * it.
    */
   stranded: z.boolean().optional(),
-  /** The instance keeps running behind closed gates while its host's node is stopped briefly. */
+  /** The instance keeps running while its host's node is stopped, behind closed gates unless it is `unprotected`. */
   stays: z.boolean().optional(),
   /** The instance's gates are open without a timeout. */
   unprotected: z.boolean().optional(),
@@ -168,8 +162,6 @@ export const VmReportSchema = z.object({
   /** The host's instances, sorted by VM. */
   copies: z.array(InstanceReportSchema),
   records: z.array(VmRecordSchema),
-  /** The marks on the host's disk, sorted by VM. */
-  marks: z.array(UnprotectedMarkSchema).optional(),
   /** This incarnation found its records damaged, so the host may have owned VMs that the report does not list. */
   recordsLost: z.boolean().optional(),
   /** Nothing is left of these VMs under the placement in their record, but the disk does not take that release (ADR 108). */
@@ -199,6 +191,8 @@ export const VmReportSchema = z.object({
   keepsLocal: z.boolean().optional(),
   /** The host is leaving for `quorate shutdown`, so no VM is started or moved anywhere. */
   stopsCluster: z.boolean().optional(),
+  /** With `leaving`: the hosts that stay will have no quorum. */
+  takesQuorum: z.boolean().optional(),
   /** The VMs whose start a libvirt tool waits for here. With `hasRun`, the tool has just ended the VM, as for a revert. */
   toolStarts: z.array(z.object({ vm: VmIdSchema, hasRun: z.boolean() })).optional(),
   /** This host's processor. It is missing until the host has read it. */
@@ -236,6 +230,8 @@ export const VmReportSchema = z.object({
   graceEpoch: z.int().optional(),
   /** This host hears a host with the previous release, or did until a moment ago. */
   upgrading: z.boolean().optional(),
+  /** This host was asked to prepare for going back to the previous release. */
+  goesBack: z.boolean().optional(),
   /** The `VM_FEATURES` of this host's version. */
   features: z.array(z.string()).optional(),
   /** The digest of the host's `HostOffer`. */
@@ -274,7 +270,7 @@ export const VmOrderSchema = z.discriminatedUnion("kind", [
     fence: StorageFenceSchema.optional(),
     /** No other host can take the VM, so it keeps running if its host is stopped only briefly. */
     stays: z.boolean().optional(),
-    /** Every host has stored the mark for the record's `unprotected`. */
+    /** The cluster's records have the mark in the record's `unprotected`. */
     marked: z.boolean().optional(),
   }),
   /** The host owns the VM, and must not run it. `mark` is set if the VM is moved by a restart. */
@@ -336,8 +332,11 @@ export const VmAssignmentSchema = z.object({
   incarnation: z.int().min(0),
   /** The master knows that the host is being stopped, and the orders cover every VM there. */
   clears: z.boolean().optional(),
-  /** The marks that the host lacks, and those that a newer record has revoked. The host keeps all others. */
-  marks: z.object({ add: z.array(UnprotectedMarkSchema), remove: z.array(UnprotectedMarkSchema) }).optional(),
+  /**
+   * The VMs that the host marks by itself: the bound ones, or all, because the stop of another host is about to take the
+   * quorum away. Without it, the host ends those marks.
+   */
+  mayMark: z.enum(["bound", "all"]).optional(),
   /** Without it the host has no lease grace, but its open gates keep the end that they have. */
   grace: HostGraceSchema.optional(),
   /** Sorted by VM, with at most one order per VM. */

@@ -6,6 +6,7 @@
 import { CONFIG_DECISIONS } from "./config.ts";
 import { FAILOVER_DECISIONS } from "./failover.ts";
 import { VM_DECISIONS } from "./vm.ts";
+import { MARK_DECISIONS } from "./marks.ts";
 import { MEMBERSHIP_DECISIONS } from "./membership.ts";
 import { JOURNAL_DECISIONS, SHARED_DECISIONS, SUPERVISOR_DECISIONS } from "./node.ts";
 import { QUORUM_DECISIONS } from "./quorum.ts";
@@ -30,6 +31,7 @@ export type ReasonCode =
   | keyof typeof QUORUM_DECISIONS
   | keyof typeof FAILOVER_DECISIONS
   | keyof typeof VM_DECISIONS
+  | keyof typeof MARK_DECISIONS
   | keyof typeof REPLICATION_DECISIONS
   | keyof typeof GUEST_DECISIONS
   | keyof typeof LIBVIRT_TOOL_DECISIONS
@@ -46,6 +48,7 @@ export const DECISION_RULES: Readonly<Record<string, DecisionTable>> = {
   "failover-actuator": {
     ...FAILOVER_DECISIONS,
     ...VM_DECISIONS,
+    ...MARK_DECISIONS,
     ...GUEST_DECISIONS,
     ...LIBVIRT_TOOL_DECISIONS,
     ...REPLICATION_DECISIONS,

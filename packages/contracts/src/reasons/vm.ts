@@ -420,26 +420,6 @@ export const VM_DECISIONS = {
     rule: "An operator decides which VMs Quorate manages, and which of them run.",
     otherwise: "Without that order the VM would have stayed as it was.",
   },
-  VM_UNPROTECT_ORDERED: {
-    weight: "important",
-    rule: "An operator may make a running VM independent of Quorate. First every host stores that, so that no master starts it a second time.",
-    otherwise: "Without that order the VM would have been cut off whenever its host has no quorum.",
-  },
-  VM_UNPROTECTED: {
-    weight: "important",
-    rule: "An unprotected VM keeps its network and its storage without a quorum and without Quorate. It is not moved, and it is started elsewhere only after `quorate node confirm-off`.",
-    otherwise: "If a host had not stored that within ten seconds, the VM would have stayed protected.",
-  },
-  VM_PROTECT_ORDERED: {
-    weight: "important",
-    rule: "An operator may have an unprotected VM protected again while it runs.",
-    otherwise: "Without that order it would have stayed unprotected until it ended.",
-  },
-  VM_PROTECTED: {
-    weight: "important",
-    rule: "A VM counts as protected when its network and its storage end with its host's lease.",
-    otherwise: "Until then no other host could have started it.",
-  },
   VM_EDITED: {
     weight: "detail",
     rule: "An operator may change a VM's definition, priority and the way it is moved at any time. A running guest gets a new definition at its next start.",

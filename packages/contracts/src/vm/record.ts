@@ -67,6 +67,14 @@ export const UNGATED_PROCESS_NOTE = "a process that libvirt started by itself";
 const NicLinkSchema = z.object({ kind: z.string(), source: z.string(), network: z.string().optional() });
 export type NicLink = z.infer<typeof NicLinkSchema>;
 
+/** What keeps every other host from starting a VM. */
+const BindingSchema = z.enum(["disk"]);
+export type Binding = z.infer<typeof BindingSchema>;
+
+/** Why Quorate itself lets a VM run without a lease: it is bound, or the stop of another host takes the quorum away. */
+export const MarkCauseSchema = z.enum([...BindingSchema.options, "departure"]);
+export type MarkCause = z.infer<typeof MarkCauseSchema>;
+
 /** One VM in its owner's inventory. Only the owner writes the record. */
 export const VmRecordSchema = z.object({
   vm: VmIdSchema,
@@ -218,13 +226,24 @@ export const VmRecordSchema = z.object({
    */
   watchdogUs: z.int().min(1).optional(),
   /**
-   * An operator has asked, as of `revision`, that the instance under this placement keep running without a lease (ADR
-   * 46).
-   * - `asked`: not all hosts have stored the mark yet.
+   * The mark: as of `revision`, the instance under this placement is to keep running without a lease (ADR 114). A mark
+   * without a `cause` is an operator's, and so is every mark to 1.1.0.
+   * - `asked`: the mark is not known to be committed yet.
    * - `open`: the gates are open without a timeout.
    * - `ending`: the gates are about to get their timeout back.
    */
-  unprotected: z.object({ revision: z.int().min(0), stage: z.enum(["asked", "open", "ending"]) }).optional(),
+  unprotected: z
+    .object({
+      revision: z.int().min(0),
+      stage: z.enum(["asked", "open", "ending"]),
+      cause: MarkCauseSchema.optional(),
+    })
+    .optional(),
+  /**
+   * The VM has a local disk on this host, and no other host has been given the VM since that was committed. So its start
+   * there needs no proof that a silent host is off (ADR 114). 1.1.0 drops the field.
+   */
+  soleHost: NodeIdSchema.optional(),
   /**
    * The placement has ended on the writer's host: no instance is left and none will be started under it. This is
    * written to disk before it is reported. `to` is the placement of the target of a live migration, and `ranWith`
@@ -244,14 +263,3 @@ export type VmRecord = z.infer<typeof VmRecordSchema>;
 export function runningDefinition({ started, definition }: Pick<VmRecord, "started" | "definition">): string {
   return started?.definition ?? definition;
 }
-
-/**
- * Every host stores this mark. It means that `vm` may run on `node` without a lease, until a newer record revokes that.
- */
-export const UnprotectedMarkSchema = z.object({
-  vm: VmIdSchema,
-  node: NodeIdSchema,
-  placement: PlacementNameSchema,
-  revision: z.int().min(0),
-});
-export type UnprotectedMark = z.infer<typeof UnprotectedMarkSchema>;

@@ -1,11 +1,10 @@
 /** The files in which the failover-actuator keeps its state about VMs. */
 import { z } from "zod";
 import { NodeIdSchema, WatchdogConfigSchema } from "../cluster-config.ts";
-import { PlacementNameSchema, UnprotectedMarkSchema, VmIdSchema, VmRecordSchema } from "./record.ts";
+import { PlacementNameSchema, VmIdSchema, VmRecordSchema } from "./record.ts";
 
 const VmInventorySchema = z.object({
   records: z.array(VmRecordSchema),
-  marks: z.array(UnprotectedMarkSchema).optional(),
   /** The targets of live migrations that have no record yet. */
   arrivals: z.array(z.object({ vm: VmIdSchema, placement: PlacementNameSchema })).optional(),
   /** Every VM that relies on the armed watchdog has a record in this file. */

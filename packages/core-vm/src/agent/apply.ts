@@ -112,7 +112,6 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "shut-gates":
       return applyClose(context, operation, step.vms);
     case "save-records":
-      context.state.savedMarks = step.marks ?? [];
       context.state.savedArrivals = step.arrivals ?? [];
       context.state.savedRecords = [...step.records];
       for (const facts of Object.values(context.state.vms)) facts.saved = null;

@@ -232,7 +232,7 @@ export function isGateClosed(facts: VmFacts, nowUs: number): boolean {
   return nowUs >= facts.openUntilUs;
 }
 
-/** Whether the VM needs no lease. All hosts have stored its mark, and the stage is on disk for the next incarnation. */
+/** Whether the VM needs no lease. Its mark is committed, and the stage is on disk for the next incarnation. */
 export function isUnprotected({ record, saved }: VmFacts): boolean {
   return record?.unprotected?.stage === "open" && saved?.unprotected?.stage === "open";
 }

@@ -5,7 +5,7 @@ import { isGateClosed, isToBegin, isUnprotected, needsReset, type VmFacts } from
 import { ENDLESS_US, factsFor, leaseEndUs, leaseVerdict, type VmContext, type VmHostState } from "./state.ts";
 import { wantsEndless } from "./protection.ts";
 import { forgetJoins } from "./storage-fence.ts";
-import { samePlacement } from "../placement.ts";
+import { runsHandedBack, samePlacement } from "../placement.ts";
 import { mayRunUnplaced } from "./unmanaged.ts";
 import { graceOf, setGrace, withRestOfGrace } from "./lease-grace.ts";
 import { activeVms } from "./idle.ts";
@@ -39,7 +39,11 @@ export function noteLapses(context: VmContext): void {
 function loseConfirmation(context: VmContext, facts: VmFacts): void {
   const { vm, confirmed } = facts;
   facts.confirmed = null;
-  if (isUnprotected(facts)) return;
+  if (isUnprotected(facts)) {
+    const message = `${vm} runs on, although ${whyNoLease(context.state)}: no other host starts it.`;
+    if (!runsHandedBack(facts.record)) context.recordReason("VM_RUNS_WITHOUT_QUORUM", message, { vm });
+    return;
+  }
   facts.runsOnUnder = confirmed;
   if (!mayRunOn(context, facts)) return;
   const seconds = Math.ceil((gateEndUs(facts) - context.nowUs) / 1_000_000);

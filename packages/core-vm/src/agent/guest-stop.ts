@@ -15,7 +15,7 @@ import {
 import { clearFailure, failureOf, noteFailure, orderStep, waitsUntil } from "@quorate/core-step";
 import { runsHandedBack, samePlacement } from "../placement.ts";
 import { waitsForBackup } from "./backups.ts";
-import { type GuestStop, isHold, type VmFacts } from "./facts.ts";
+import { type GuestStop, isHold, runsUnprotected, type VmFacts } from "./facts.ts";
 import { shutdownGraceOf, HOST_STOP_GRACE_US, hostDeadlineUs, mayBeLeftRunning } from "./host-stop.ts";
 import { orderInterruption } from "./interrupt.ts";
 import { cancelMigration } from "./migration.ts";
@@ -177,7 +177,7 @@ export function reviewStop(context: VmContext, facts: VmFacts): void {
   if (!isThere || runsHandedBack(record) || !samePlacement(instance.placement, stop?.placement))
     facts.stop = undefined;
   // A guest that is cut off from its disks cannot shut down, so its time begins again afterwards.
-  else if (stop !== undefined && facts.confirmed === null)
+  else if (stop !== undefined && facts.confirmed === null && !runsUnprotected(facts))
     facts.stop = { ...stop, sinceUs: context.nowUs, askAtUs: context.nowUs };
   if (!isThere || record?.restartsAfter === undefined) return void (facts.withdrawnAtUs = undefined);
   facts.withdrawnAtUs ??= context.nowUs;

@@ -1,6 +1,13 @@
 import { rulesOf, type VmId, type VmOrder } from "@quorate/contracts";
 import { isHold, isUnprotected, runsUnprotected, type VmFacts } from "./facts.ts";
-import { leaseEndUs, leaseVerdict, INSPECT_KEY, type VmHostState, type VmContext } from "./state.ts";
+import {
+  type HeldOrder,
+  INSPECT_KEY,
+  leaseEndUs,
+  leaseVerdict,
+  type VmContext,
+  type VmHostState,
+} from "./state.ts";
 import { reliesOnWatchdog } from "../placement.ts";
 import { failureOf, waitsUntil } from "@quorate/core-step";
 import { activeVms } from "./idle.ts";
@@ -15,7 +22,7 @@ const AFTER_GUEST_US = 3_000_000;
 export const HOST_STOP_GRACE_US = 300_000_000;
 /** The time reserved for cancelling a live migration, so that the guest still has all of its own. */
 const CANCEL_US = 10_000_000;
-/** Without a quorum no VM can be migrated or shut down. The host waits this long for the quorum to return. */
+/** Without a quorum no VM can be migrated, and no protected one shut down. The host waits this long for the quorum to return. */
 const CUT_OFF_FOR_US = 10_000_000;
 /**
  * The same holds while the hypervisor is silent. The host waits this long, because systemd restarts a dead libvirtd,
@@ -29,12 +36,13 @@ export interface LeaveRequest {
   readonly stopsCluster?: boolean | undefined;
   readonly canWait?: boolean | undefined;
   readonly usesAllTime?: boolean | undefined;
+  readonly hostStaysUp?: boolean | undefined;
+  readonly takesQuorum?: boolean | undefined;
 }
 
-export function beginToLeave(
-  context: VmContext,
-  { leftUs, keepsLocal = false, stopsCluster, canWait = false, usesAllTime }: LeaveRequest,
-): void {
+export function beginToLeave(context: VmContext, request: LeaveRequest): void {
+  const { leftUs, keepsLocal = false, stopsCluster, canWait = false, usesAllTime } = request;
+  const { hostStaysUp = false, takesQuorum = false } = request;
   const { state, nowUs } = context;
   const known = state.leaving;
   const expiresAtUs = nowUs + STOP_REQUEST_TTL_US;
@@ -43,12 +51,16 @@ export function beginToLeave(
   const ofOperator = usesAllTime === true && { usesAllTime };
   // A stop that cannot wait replaces one that can.
   if (known !== null && (known.canWait !== true || canWait)) {
+    const awaitsMarks = takesQuorum && isEmptied(state);
     state.leaving = {
       ...known,
       ...ofCluster,
       ...ofOperator,
       expiresAtUs,
       endUs: Math.min(known.endUs, endUs),
+      hostStaysUp: hostStaysUp && known.hostStaysUp === true,
+      takesQuorum,
+      awaitsMarksSinceUs: awaitsMarks ? (known.awaitsMarksSinceUs ?? nowUs) : undefined,
     };
     return;
   }
@@ -58,12 +70,14 @@ export function beginToLeave(
     expiresAtUs,
     acknowledgedAtUs: nowUs,
     keepsLocal,
+    hostStaysUp,
+    takesQuorum,
     ...ofCluster,
     ...ofOperator,
     ...(canWait && { canWait }),
   };
   const some = Object.values(state.vms).some(
-    (facts) => (facts.instance?.placement ?? null) !== null && !isUnprotected(facts),
+    (facts) => (facts.instance?.placement ?? null) !== null && !staysUnprotected(state, facts),
   );
   if (!some || stopsCluster === true || canWait) return;
   const seconds = Math.round(leftUs / 1_000_000);
@@ -72,6 +86,10 @@ export function beginToLeave(
     : "";
   const message = `This host is being stopped. Within ${seconds} s its VMs are moved to other hosts, or shut down if that is not possible${staysText}.`;
   context.recordReason("HOST_LEAVING", message, { seconds });
+}
+
+function isEmptied(state: VmHostState): boolean {
+  return activeVms(state).every((each) => !isStillHere(each) || staysBehind(state, each));
 }
 
 export function endLeaving(context: VmContext): void {
@@ -140,6 +158,13 @@ export function orderWhileLeaving(context: VmContext, facts: VmFacts, order: VmO
   return order.kind === "migrate" ? null : order;
 }
 
+/** A process that was started without a quorum has no orders, and still has to shut down the VMs that run on. */
+export function orderWithoutMaster({ leaving }: VmHostState, facts: VmFacts): HeldOrder | undefined {
+  const { vm, record } = facts;
+  if (leaving === null || record === null || !runsUnprotected(facts)) return undefined;
+  return { order: { kind: "run", vm, placement: record.placement, record, waitUs: 0 }, notBeforeUs: 0 };
+}
+
 /**
  * Cancels a migration that is unfinished shortly before the node leaves, because it would end with the node. The VM
  * stays behind.
@@ -154,15 +179,25 @@ function orderWhileMoving(context: VmContext, { vm, record }: VmFacts, order: Vm
  * Whether the VM keeps running here while the node is away. Its gates are closed during that time, unless it is
  * unprotected.
  */
-export function staysBehind({ leaving, orders }: VmHostState, facts: VmFacts): boolean {
+export function staysBehind(state: VmHostState, facts: VmFacts): boolean {
+  const { leaving, orders } = state;
   if (leaving === null || mayNeedWatchdog(facts) || isHold(facts)) return false;
-  if (runsUnprotected(facts)) return true;
+  if (staysUnprotected(state, facts)) return true;
   if (!leaving.keepsLocal) return false;
   const { vm, record, instance } = facts;
   const order = orders[vm]?.order;
   if (facts.stop?.staysBehind === true) return true;
   if (leaving.leavesRest === true && instance?.state === "running") return true;
   return record?.storage === "local" || (order?.kind === "run" && order.stays === true);
+}
+
+/** An operator's mark holds through any stop. Any other VM stays only if its host stays up, and it cannot be moved. */
+function staysUnprotected({ leaving }: VmHostState, facts: VmFacts): boolean {
+  if (leaving === null || !runsUnprotected(facts)) return false;
+  const cause = facts.record?.unprotected?.cause;
+  if (cause === undefined) return true;
+  if (leaving.hostStaysUp !== true && !leaving.keepsLocal) return false;
+  return cause !== "departure" || (facts.confirmed === null && facts.stop === undefined);
 }
 
 /**
@@ -172,7 +207,7 @@ export function staysBehind({ leaving, orders }: VmHostState, facts: VmFacts): b
  */
 export function noteReturns({ state, nowUs }: VmContext): void {
   const all = activeVms(state);
-  const goes = state.leaving !== null && all.every((each) => !isStillHere(each) || staysBehind(state, each));
+  const goes = state.leaving !== null && isEmptied(state);
   for (const facts of all) {
     const { record, instance } = facts;
     if (record === null || record.released !== null) continue;
@@ -200,6 +235,9 @@ export function isLeftBehind({ state, nowUs }: Pick<VmContext, "state" | "nowUs"
   if (silence !== undefined && nowUs >= Math.max(state.leaving.sinceUs, silence.sinceUs) + SILENT_FOR_US)
     return true;
   if (leaseVerdict(state, nowUs) !== "no") return false;
+  // A VM that runs on without a lease can still shut down.
+  if (activeVms(state).some((each) => each.record?.unprotected !== undefined && !staysBehind(state, each)))
+    return false;
   return nowUs >= Math.max(state.leaving.sinceUs, leaseEndUs(state)) + CUT_OFF_FOR_US;
 }
 

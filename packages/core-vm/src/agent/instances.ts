@@ -23,7 +23,7 @@ import { markOfClaim } from "./disk-doubts.ts";
 import { isClaimed } from "./gates.ts";
 import { planClock } from "./guest-clock.ts";
 import { forgetForcedStops, orderIfForced, planStop, reviewStop, withdrawStop } from "./guest-stop.ts";
-import { noteReturns, orderWhileLeaving } from "./host-stop.ts";
+import { noteReturns, orderWhileLeaving, orderWithoutMaster } from "./host-stop.ts";
 import { noteHostMemory } from "./host-memory.ts";
 import { beginMigration, cancelKey, cancelMigration, giveUpStalled, planAnnouncement } from "./migration.ts";
 import { ageMark, noteMark } from "./move-mark.ts";
@@ -31,7 +31,7 @@ import { planProtection } from "./protection.ts";
 import { discardLeftovers, releaseWhatIsOver, resetStorage, retire } from "./retire.ts";
 import { vmsThatMayStart, waitsInQueue } from "./start-queue.ts";
 import { instanceKey, shutdownKey } from "./operations.ts";
-import { isHold, isOver, needsReset, setMigratesPaused, type VmFacts } from "./facts.ts";
+import { isHold, isOver, needsReset, runsUnprotected, setMigratesPaused, type VmFacts } from "./facts.ts";
 import type { HeldOrder, VmContext } from "./state.ts";
 import { planRebootAction } from "./stay-off.ts";
 import { isJoined, planFence, planJoin } from "./storage-fence.ts";
@@ -54,7 +54,7 @@ export function planInstances(context: VmContext): void {
     if (facts.isQueued === true) facts.isQueued = false;
     watchBackup(context, facts);
     reviewStop(context, facts);
-    const held = state.orders[facts.vm];
+    const held = state.orders[facts.vm] ?? orderWithoutMaster(state, facts);
     if (held !== undefined) planVm(context, facts, held, mayStart);
   }
   for (const facts of all) {
@@ -110,6 +110,8 @@ function planVm(
     return planRun(context, facts, order, { notBeforeUs: held.notBeforeUs, mayStart });
   // Retiring withdraws the confirmation, so the end of a hold must not wait for one.
   if (order.kind === "stop" && isHold(facts)) return planStop(context, facts, order);
+  // Such a guest has its disks without a lease, so it can shut down without one.
+  if (order.kind === "stop" && runsUnprotected(facts)) return planStop(context, facts, order);
   if (!samePlacement(facts.confirmed, order.placement)) return;
   switch (order.kind) {
     case "incoming":
@@ -346,18 +348,16 @@ function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind
 }
 
 function saveRecords(context: VmContext): void {
-  const { vms, marks, savedMarks, savedArrivals } = context.state;
+  const { vms, savedArrivals } = context.state;
   const arrivals = arrivalsOf(context.state);
   const differs = (left: unknown, right: unknown) =>
     left !== right && JSON.stringify(left) !== JSON.stringify(right);
   const isDirty = activeVms(context.state).some(({ saved, record }) => differs(saved, record));
-  if (!isDirty && !differs(marks, savedMarks) && !differs(arrivals, savedArrivals)) return;
+  if (!isDirty && !differs(arrivals, savedArrivals)) return;
   const records = sortedValues(vms).flatMap(({ record }) => record ?? []);
-  const marked = marks.length === 0 ? {} : { marks: [...marks] };
   orderStep(context, "records", {
     kind: "save-records",
     records,
-    ...marked,
     ...(arrivals.length > 0 && { arrivals }),
     ...(context.state.coversWatchdog && { coversWatchdog: true }),
   });

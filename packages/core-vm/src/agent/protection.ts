@@ -1,17 +1,27 @@
-import { compareRecords, type Issuer, type VmAssignment, type VmId, type VmRecord } from "@quorate/contracts";
+import {
+  bindingOf,
+  isLeftUnprotected,
+  type Issuer,
+  MARK_CAUSE_TEXTS,
+  type MarkCause,
+  type VmId,
+  type VmRecord,
+} from "@quorate/contracts";
 import { isHold, isUnprotected, type VmFacts } from "./facts.ts";
 import { ENDLESS_US, leaseVerdict, type VmHostState, type VmContext } from "./state.ts";
-import { reliesOnWatchdog, runsHandedBack, samePlacement } from "../placement.ts";
+import { reliesOnWatchdog, runsHandedBack, samePlacement, usesFencingStorage } from "../placement.ts";
 import { waitsUntil, wakeAt } from "@quorate/core-step";
 
 /**
- * The host's side of unprotected VMs, which keep running without a lease (ADR 46). A VM's gates become endless only
- * after every host has stored a mark that forbids starting it elsewhere. Its record stays marked as unprotected until
- * the gates have an end again.
+ * The host's side of the marks, with which VMs keep running without a lease (ADR 114). A VM's gates become endless only
+ * after a quorum has stored its mark, which forbids starting it elsewhere. Its record keeps the mark until the gates
+ * have an end again.
  */
 
-/** The time limit of the stage `asked`, in which the VM still needs its lease but would not be restarted elsewhere. */
+/** How long an operator's mark stays `asked`. The VM then still needs its lease, but would not be restarted elsewhere. */
 const UNPROTECT_LIMIT_US = 10_000_000;
+/** A lease outlasts the host that takes the quorum away, so only a lease that has held for this many tokens shows a quorum. */
+const STEADY_TOKENS = 10;
 
 /** While there is one, the loss of the quorum resets this host, and so no VM on it can be made unprotected. */
 export function vmsRelyingOnWatchdog(state: VmHostState): VmId[] {
@@ -41,14 +51,16 @@ function whyNot(state: VmHostState, vm: VmId, watched: VmId | undefined, nowUs: 
   if (facts === undefined || record === null || !runsHere(facts, record) || isHold(facts))
     return "it does not run on this host";
   if (record.unprotected?.stage === "ending") return "it is already being protected again";
-  if (record.unprotected !== undefined) return null;
+  if (isLeftUnprotected(record)) return null;
   if (watched !== undefined)
     return `${watched === vm ? "it" : watched} relies on this host's watchdog, which resets the host if it loses quorum`;
   if (state.leaving !== null) return "this host is being stopped";
   if (leaseVerdict(state, nowUs) !== "yes") return "this host has no quorum";
-  const isSettled =
-    state.orders[vm]?.order.kind === "run" && samePlacement(facts.confirmed, record.placement);
-  return isSettled ? null : "it is being started, stopped or moved";
+  return isSettled(state, facts, record) ? null : "it is being started, stopped or moved";
+}
+
+function isSettled({ orders }: VmHostState, { vm, confirmed }: VmFacts, { placement }: VmRecord): boolean {
+  return orders[vm]?.order.kind === "run" && samePlacement(confirmed, placement);
 }
 
 /** One request covers many VMs, because a call of the core for each of hundreds would take longer than a lease. */
@@ -69,8 +81,7 @@ export function takeProtectionRequest(
     const record = facts?.record ?? null;
     if (facts === undefined || record === null || refused?.has(vm) === true || runsHandedBack(record))
       continue;
-    const stage = record.unprotected?.stage;
-    if (isWanted && stage !== undefined && stage !== "ending") {
+    if (isWanted && isLeftUnprotected(record) && record.unprotected?.stage !== "ending") {
       setStage(facts, "ending");
       context.recordReason(
         "VM_PROTECT_ORDERED",
@@ -78,9 +89,11 @@ export function takeProtectionRequest(
         { vm },
         by,
       );
-    } else if (!isWanted && stage === undefined) {
+    } else if (!isWanted && !isLeftUnprotected(record)) {
       const revision = record.revision + 1;
-      facts.record = { ...record, revision, unprotected: { revision, stage: "asked" } };
+      // A mark of Quorate's own becomes the operator's, so the gates stay as they are.
+      const { cause: _own, ...mark } = record.unprotected ?? { revision, stage: "asked" };
+      facts.record = { ...record, revision, unprotected: mark };
       facts.unprotectAtUs = nowUs;
       context.recordReason(
         "VM_UNPROTECT_ORDERED",
@@ -92,14 +105,18 @@ export function takeProtectionRequest(
   }
 }
 
-/** Advances an unprotected VM through the stages `asked`, `open` and `ending`. */
+/** Sets and ends the marks of Quorate's own, and advances every mark through the stages `asked`, `open` and `ending`. */
 export function planProtection(context: VmContext, facts: VmFacts): void {
+  forgetSoleHost(facts);
   const { record, vm } = facts;
-  if (record?.unprotected === undefined) return;
+  if (record === null) return;
+  const mark = record.unprotected;
+  if (mark === undefined) return askForMark(context, facts, record);
   const order = context.state.orders[vm]?.order;
   const isRecalled = order !== undefined && order.kind !== "run" && order.kind !== "stop";
-  if (isRecalled || !runsHere(facts, record)) setStage(facts, "ending");
-  else if (record.unprotected.stage === "asked") planOpening(context, facts, record.unprotected.revision);
+  if (isRecalled || !runsHere(facts, record) || hasLostCause(context, facts, record))
+    setStage(facts, "ending");
+  else if (mark.stage === "asked") planOpening(context, facts, record, mark);
   if (facts.record?.unprotected?.stage !== "ending" || facts.openUntilUs === ENDLESS_US) return;
   // A master that fenced this host long ago would start the VM at once, so all that passed the gate must have arrived
   // first.
@@ -108,11 +125,57 @@ export function planProtection(context: VmContext, facts: VmFacts): void {
   const { unprotected: _over, ...rest } = record;
   facts.record = { ...rest, revision: record.revision + 1 };
   if (runsHandedBack(record)) return;
-  const message = `${vm} is protected again: it needs its host's quorum, and is started elsewhere if that host fails.`;
-  context.recordReason("VM_PROTECTED", message, { vm });
+  if (mark.cause === undefined) {
+    const message =
+      bindingOf(record) === null
+        ? `${vm} is protected again: it needs its host's quorum, and is started elsewhere if that host fails.`
+        : `${vm} is no longer left unprotected. Only this host can start it.`;
+    context.recordReason("VM_PROTECTED", message, { vm });
+  } else if (runsHere(facts, record))
+    context.recordReason("VM_MARK_ENDED", `${vm} needs its host's quorum again.`, { vm });
 }
 
-function planOpening(context: VmContext, facts: VmFacts, revision: number): void {
+/** This happens in the step that changes the record, so no record is ever stored with both. */
+function forgetSoleHost(facts: VmFacts): void {
+  if (facts.record?.soleHost === undefined || facts.record.storage === "local") return;
+  const { soleHost: _over, ...rest } = facts.record;
+  facts.record = rest;
+}
+
+function causeFor({ assignment }: VmHostState, record: VmRecord): MarkCause | null {
+  // The watchdog resets such a host without a quorum.
+  if (assignment?.mayMark === undefined || reliesOnWatchdog(record)) return null;
+  // The mark would keep the storage from refusing this host, and so stop the failover of its other VMs there.
+  const binding = usesFencingStorage(record) ? null : bindingOf(record);
+  return binding ?? (assignment.mayMark === "all" ? "departure" : null);
+}
+
+function askForMark({ state }: VmContext, facts: VmFacts, record: VmRecord): void {
+  const cause = causeFor(state, record);
+  if (cause === null || state.leaving !== null || record.wanted !== "running" || isHold(facts)) return;
+  if (!runsHere(facts, record) || !isSettled(state, facts, record)) return;
+  const revision = record.revision + 1;
+  facts.record = { ...record, revision, unprotected: { revision, stage: "asked", cause } };
+}
+
+/** An open mark ends only under a lease, because the VM would otherwise be cut off. */
+function hasLostCause(context: VmContext, facts: VmFacts, record: VmRecord): boolean {
+  const { state } = context;
+  const { cause, stage } = record.unprotected ?? {};
+  if (cause === undefined || cause === causeFor(state, record)) return false;
+  if (stage !== "open") return true;
+  if (!isSettled(state, facts, record)) return false;
+  if (cause !== "departure") return true;
+  const sinceUs = Math.max(state.departureAtUs ?? 0, state.withoutLeaseAtUs ?? 0, state.startedAtUs);
+  return !waitsUntil(context, sinceUs + STEADY_TOKENS * state.config.tokenUs);
+}
+
+function planOpening(
+  context: VmContext,
+  facts: VmFacts,
+  record: VmRecord,
+  { revision, cause }: NonNullable<VmRecord["unprotected"]>,
+): void {
   const { state } = context;
   const { vm, unprotectAtUs } = facts;
   const order = state.orders[vm]?.order;
@@ -121,14 +184,22 @@ function planOpening(context: VmContext, facts: VmFacts, revision: number): void
     order.marked === true &&
     order.record.unprotected?.revision === revision &&
     samePlacement(order.record.placement, facts.confirmed);
-  if (isMarked) {
-    setStage(facts, "open");
-    const message = `${vm} is unprotected: it keeps running without a quorum and without Quorate, and is not started elsewhere if its host fails.`;
-    context.recordReason("VM_UNPROTECTED", message, { vm });
+  if (!isMarked) {
+    const endUs = unprotectAtUs === null ? 0 : unprotectAtUs + UNPROTECT_LIMIT_US;
+    if (state.leaving !== null || (cause === undefined && !waitsUntil(context, endUs)))
+      setStage(facts, "ending");
     return;
   }
-  const endUs = unprotectAtUs === null ? 0 : unprotectAtUs + UNPROTECT_LIMIT_US;
-  if (state.leaving !== null || !waitsUntil(context, endUs)) setStage(facts, "ending");
+  // The disk has been local since the record that was committed, because the mark would have ended otherwise.
+  if (cause === "disk" && record.soleHost !== state.config.node)
+    facts.record = { ...record, soleHost: state.config.node, revision: record.revision + 1 };
+  setStage(facts, "open");
+  if (cause === undefined) {
+    const message = `${vm} is unprotected: it keeps running without a quorum and without Quorate, and is not started elsewhere if its host fails.`;
+    return context.recordReason("VM_UNPROTECTED", message, { vm });
+  }
+  const message = `${vm} will run on without a quorum, because ${MARK_CAUSE_TEXTS[cause]}.`;
+  context.recordReason("VM_MARKED", message, { vm, cause });
 }
 
 function runsHere({ instance }: VmFacts, record: VmRecord): boolean {
@@ -150,19 +221,4 @@ export function wantsEndless({ instancesSeenAtUs }: VmHostState, facts: VmFacts)
   return (
     isUnprotected(facts) && facts.storage !== "dirty" && (instancesSeenAtUs !== null || facts.open.storage)
   );
-}
-
-/** Changes only the marks that the assignment names, because a master may not have heard of all marks. */
-export function takeMarks(state: VmHostState, { marks }: VmAssignment): void {
-  if (marks === undefined) return;
-  const byVm = new Map(state.marks.map((mark) => [mark.vm, mark]));
-  for (const mark of marks.remove) {
-    const own = byVm.get(mark.vm);
-    if (own !== undefined && compareRecords(own, mark) <= 0) byVm.delete(mark.vm);
-  }
-  for (const mark of marks.add) {
-    const own = byVm.get(mark.vm);
-    if (own === undefined || compareRecords(own, mark) < 0) byVm.set(mark.vm, mark);
-  }
-  state.marks = [...byVm.values()].sort((left, right) => (left.vm < right.vm ? -1 : 1));
 }

@@ -61,7 +61,6 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
     view: state.adoptedView,
     copies: [...instances, ...unmanagedReports(state)].sort((left, right) => (left.vm < right.vm ? -1 : 1)),
     records: state.savedRecords,
-    ...(state.savedMarks.length === 0 ? {} : { marks: [...state.savedMarks] }),
     ...(unsavedReleases.length > 0 && { unsavedReleases }),
     failures: all.map(({ failure }) => failure).filter((failure) => failure !== null),
     memoryMib: state.config.memoryMib,
@@ -80,6 +79,7 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
     ...(state.leaving === null ? {} : { leaving: true }),
     ...(state.leaving?.keepsLocal === true ? { keepsLocal: true } : {}),
     ...(state.leaving?.stopsCluster === true && { stopsCluster: true }),
+    ...(state.leaving?.takesQuorum === true && { takesQuorum: true }),
     features: [...VM_FEATURES],
   };
 }

@@ -7,7 +7,6 @@ import type {
   NodeId,
   PlacementName,
   UnmanagedDisks,
-  UnprotectedMark,
   ViewName,
   VmId,
   VmInventory,
@@ -102,6 +101,12 @@ interface Leaving {
   canWait?: boolean;
   /** An operator has set the deadline, so a guest may take all the time until then. */
   usesAllTime?: boolean;
+  /** Only Quorate stops, so the VMs that need no lease and cannot move keep running. */
+  hostStaysUp?: boolean;
+  /** The hosts that stay will have no quorum. */
+  takesQuorum?: boolean;
+  /** Since when this host has waited for nothing but the marks of their VMs. */
+  awaitsMarksSinceUs?: number | undefined;
   /** The time for migrations is over, and the VMs that still run here stay behind. */
   leavesRest?: boolean;
 }
@@ -129,12 +134,8 @@ export interface VmHostState extends StepLedger<VmStep> {
   /** The `saved` of all VMs, sorted. It stays the same list until the next save. */
   savedRecords: VmRecord[];
   unmanagedDomains: Record<string, UnmanagedDomain>;
-  /**
-   * The marks of all hosts' unprotected VMs, sorted: `marks` as masters sent them, and `savedMarks` as they are on
-   * disk.
-   */
-  marks: readonly UnprotectedMark[];
-  savedMarks: readonly UnprotectedMark[];
+  /** When a master last said that the stop of another host takes the quorum away. */
+  departureAtUs?: number;
   savedArrivals: NonNullable<VmInventory["arrivals"]>;
   instancesSeenAtUs: number | null;
   gatesSeen: boolean;
@@ -197,7 +198,7 @@ export type VmHostEffect =
  */
 export function createVmHostState(
   config: VmHostConfig,
-  { records, marks = [], arrivals = [], coversWatchdog = false }: Readonly<VmInventory>,
+  { records, arrivals = [], coversWatchdog = false }: Readonly<VmInventory>,
   incarnation: number,
   nowUs: number,
 ): VmHostState {
@@ -216,8 +217,6 @@ export function createVmHostState(
     active: records.map(({ vm }) => vm).sort(),
     savedRecords: records.toSorted((left, right) => (left.vm < right.vm ? -1 : 1)),
     unmanagedDomains: {},
-    marks,
-    savedMarks: marks,
     savedArrivals: arrivals,
     instancesSeenAtUs: null,
     gatesSeen: false,

@@ -38,7 +38,7 @@ import {
   WATCHDOG_KEY,
 } from "./state.ts";
 import { beginToLeave, type LeaveRequest, endLeaving } from "./host-stop.ts";
-import { type ProtectionRequest, takeMarks, takeProtectionRequest } from "./protection.ts";
+import { type ProtectionRequest, takeProtectionRequest } from "./protection.ts";
 import { followRunning, type RunningVm } from "./live-changes.ts";
 import { takeToolDone, takeToolStart, takeToolWait } from "./tool-starts.ts";
 import { planWatchdog } from "./watchdog.ts";
@@ -118,8 +118,8 @@ export type VmHostInput =
  * - for the instance of that placement,
  * - with its record on disk and all older connections to its storage reset.
  *
- * When an instance is removed, its gate is closed first. The one exception to these rules is the gate of a VM that an
- * operator has made unprotected (see `planProtection`).
+ * When an instance is removed, its gate is closed first. The one exception to these rules is the gate of a VM whose
+ * mark is committed (see `planProtection`).
  */
 export function stepVmHost(
   before: VmHostState,
@@ -270,7 +270,7 @@ function takeAssignment(context: VmContext, assignment: VmAssignment): void {
   state.assignment = assignment;
   if (state.leaving !== null && assignment.clears === true)
     state.leaving = { ...state.leaving, acknowledgedAtUs: nowUs };
-  takeMarks(state, assignment);
+  if (assignment.mayMark === "all") state.departureAtUs = nowUs;
   if (lease) setGrace(context, assignment.grace ?? null);
   // An assignment without orders asks for a report, which is due even if nothing has changed.
   if (assignment.orders.length === 0) state.lastReport = null;

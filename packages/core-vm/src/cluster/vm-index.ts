@@ -8,13 +8,11 @@ import {
   invariant,
   newestRecordOf,
   type NodeId,
-  type UnprotectedMark,
   type VmId,
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
 import type { ClusterVms, StoredRecord } from "./cluster-vms.ts";
-import { marksOf } from "./marks.ts";
 import { type RecordsByVm, recordsByVm, withCommands } from "./newest.ts";
 
 export interface VmIndex {
@@ -25,14 +23,11 @@ export interface VmIndex {
   /** The keys of `newest`. */
   readonly names: readonly VmId[];
   readonly at: ReadonlyMap<NodeId, HostIndex>;
-  /** The marks of the VMs that may run without a lease. */
-  readonly marks: ReadonlyMap<VmId, UnprotectedMark>;
 }
 
 interface HostIndex {
   readonly records: ReadonlyMap<VmId, VmRecord>;
   readonly instances: ReadonlyMap<VmId, InstanceReport>;
-  readonly marks: ReadonlyMap<VmId, UnprotectedMark>;
 }
 
 /** What differs between two revisions: a host's report, and the VMs whose records or commands have changed. */
@@ -65,7 +60,7 @@ function buildIndex(cluster: ClusterVms): VmIndex {
   ].sort();
   const newest = new Map<VmId, StoredRecord>();
   for (const vm of names) setNewest(newest, cluster, reported, vm);
-  return { reported, newest, names, at, marks: marksOf(reports, newest) };
+  return { reported, newest, names, at };
 }
 
 /** Derives the next revision's index from the previous one, if that has been built. Only the changed VMs are merged again. */
@@ -76,7 +71,7 @@ export function carryIndex(before: ClusterVms, after: ClusterVms, { report, vms 
   const reported =
     report === undefined || vms.length === 0 ? old.reported : withRecordsOf(old, report.node, at, vms);
   const { newest, names } = vms.length === 0 ? old : withNewest(old, after, reported, vms);
-  const index = { reported, newest, names, at, marks: marksOf(Object.values(after.reports), newest) };
+  const index = { reported, newest, names, at };
   invariant(after.revision === before.revision + 1, "each change of the cluster's VMs is one revision");
   assertIndex(index, vms);
   INDEXES.set(after, index);
@@ -139,8 +134,8 @@ function assertIndex({ newest, names, at }: VmIndex, vms: readonly VmId[]): void
   }
 }
 
-function hostIndexOf({ records, copies, marks = [] }: VmReport): HostIndex {
-  return { records: byName(records), instances: byName(copies), marks: byName(marks) };
+function hostIndexOf({ records, copies }: VmReport): HostIndex {
+  return { records: byName(records), instances: byName(copies) };
 }
 
 export function byName<Of extends { vm: VmId }>(all: readonly Of[]): ReadonlyMap<VmId, Of> {

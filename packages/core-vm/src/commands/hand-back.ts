@@ -1,5 +1,6 @@
 /** What a VM's host refuses and commits for `vm release` (ADR 81). */
 import {
+  isLeftUnprotected,
   type NodeId,
   QuorateError,
   quotedForShell,
@@ -66,7 +67,7 @@ export function refuseToHandBack(record: VmRecord, facts: HandBackFacts): void {
       `Run on its host first: virsh start ${quotedForShell(vm)}`,
     );
   // Unprotecting the VM would fail for this reason too, but only after the command has released other VMs.
-  if (!isStopped(record) && record.unprotected === undefined && watchdogVms.length > 0)
+  if (!isStopped(record) && !isLeftUnprotected(record) && watchdogVms.length > 0)
     throw new QuorateError(
       "MACHINE_BUSY",
       `${vm} cannot be released while it runs: without a quorum, the watchdog resets its host to fence ${watchdogVms.join(", ")}.`,
@@ -83,8 +84,8 @@ export function processToHandBack(
   facts: VmFacts | undefined,
 ): string | null {
   if (isStopped(record)) return null;
-  if (record.wanted !== "running" || stamp === null || facts === undefined || !runsUnprotected(facts))
-    throw unsettledVm(record.vm);
+  const needsNoLease = facts !== undefined && runsUnprotected(facts) && isLeftUnprotected(record);
+  if (record.wanted !== "running" || stamp === null || !needsNoLease) throw unsettledVm(record.vm);
   return stamp;
 }
 

@@ -1,5 +1,12 @@
-/** `vm protect` and `vm unprotect` (ADR 46). Each VM's host decides whether it can follow, in `agent/protection.ts`. */
-import { type NodeId, nodesText, QuorateError, type VmCommandOf, type VmId } from "@quorate/contracts";
+/** `vm protect` and `vm unprotect` (ADR 114). Each VM's host decides whether it can follow, in `agent/protection.ts`. */
+import {
+  MARK_CAUSE_TEXTS,
+  type MarkCause,
+  type NodeId,
+  QuorateError,
+  type VmCommandOf,
+  type VmId,
+} from "@quorate/contracts";
 import { unknownVm } from "./view.ts";
 
 export interface HostedVm {
@@ -14,11 +21,12 @@ export interface ListedVm {
   readonly state: string;
   readonly wanted: string;
   readonly unprotected: boolean;
+  readonly runsWithoutQuorum?: MarkCause | undefined;
 }
 
 export interface ProtectionFacts {
   readonly listed: readonly ListedVm[];
-  /** The VMs that any host has stored as unprotected. */
+  /** The VMs that an operator has left unprotected. */
   readonly marked: readonly HostedVm[];
   /** The hosts that are not members. Null without a master. */
   readonly away: readonly NodeId[] | null;
@@ -30,27 +38,30 @@ export interface ProtectionFailure {
   readonly isUnknown?: boolean;
 }
 
+export interface ChosenVm extends HostedVm {
+  /** Set if the VM runs on without a quorum even when no operator asks for that. */
+  readonly cause?: MarkCause | undefined;
+}
+
 /** Returns the VMs whose hosts get the request. Throws QuorateError. */
 export function planProtect(
   { listed, marked, away }: ProtectionFacts,
   { names, isWanted }: Omit<VmCommandOf<"protect">, "kind">,
-): readonly HostedVm[] {
-  if (names === "all" && isWanted) return marked;
+): readonly ChosenVm[] {
+  const causes = new Map(listed.map(({ vm, runsWithoutQuorum }) => [vm, runsWithoutQuorum]));
+  const withCause = ({ vm, node }: HostedVm) => ({ vm, node, cause: causes.get(vm) });
+  if (names === "all" && isWanted) return marked.map(withCause);
   const chosen =
     names === "all"
       ? listed.filter(({ state }) => state !== "stopped")
       : names.map((vm) => requireListed(listed, vm));
-  // Every host must store the change, so without one of them the command would time out.
-  if (!isWanted && chosen.some(({ unprotected }) => !unprotected) && away?.length !== 0) {
-    const what =
-      away === null ? "there is no master" : `${nodesText(away)} ${away.length === 1 ? "is" : "are"} away`;
+  if (!isWanted && chosen.some(({ unprotected }) => !unprotected) && away === null)
     throw new QuorateError(
       "MACHINE_BUSY",
-      `Every host has to store that a VM is unprotected, and ${what}.`,
-      "Bring all hosts back, or remove those that are gone: quorate node remove NODE",
+      "A quorum has to store that a VM is unprotected, and there is no master.",
+      "Bring the quorum back first. See: quorate status",
     );
-  }
-  return chosen.map(({ vm, keeper }) => ({ vm, node: keeper }));
+  return chosen.map(({ vm, keeper }) => withCause({ vm, node: keeper }));
 }
 
 export function requireListed<Vm extends ListedVm>(listed: readonly Vm[], vm: VmId): Vm {
@@ -61,7 +72,7 @@ export function requireListed<Vm extends ListedVm>(listed: readonly Vm[], vm: Vm
 
 /** Says what the VMs are now. Throws QuorateError MACHINE_BUSY, which says that too, if any has failed. */
 export function protectionOutcome(
-  chosen: readonly HostedVm[],
+  chosen: readonly ChosenVm[],
   isWanted: boolean,
   failures: ReadonlyMap<VmId, ProtectionFailure>,
 ): string[] {
@@ -69,9 +80,12 @@ export function protectionOutcome(
   const state = isWanted
     ? "protected."
     : "unprotected: it runs on without Quorate, and is not started elsewhere if its host fails.";
-  const done = chosen.flatMap(({ vm, node }) =>
-    failures.has(vm) ? [] : `${vm} on node ${node} is ${state}`,
-  );
+  const done = chosen.flatMap(({ vm, node, cause }) => {
+    if (failures.has(vm)) return [];
+    return isWanted && cause !== undefined
+      ? `${vm} on node ${node} runs on without a quorum all the same, because ${MARK_CAUSE_TEXTS[cause]}.`
+      : `${vm} on node ${node} is ${state}`;
+  });
   if (failures.size === 0) return done;
   const failed = [...failures].map(([vm, { why, isUnknown }]) =>
     isUnknown === true

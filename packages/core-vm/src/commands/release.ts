@@ -29,11 +29,8 @@ export function planRelease(
 ): ReleasePlan {
   const plan = planOf(facts, vm, undo);
   // A request to a host that has just died would wait for its whole timeout.
-  const isAway = facts.away?.includes(plan.node) === true;
-  const missing = isAway ? plan.node : plan.changesProtection && !undo ? facts.away?.[0] : undefined;
-  if (missing === undefined) return plan;
-  const why = isAway ? `${vm} is there` : "releasing a running VM needs all hosts";
-  const message = `Node ${missing} is away, and ${why}. Nothing was changed.`;
+  if (facts.away?.includes(plan.node) !== true) return plan;
+  const message = `Node ${plan.node} is away, and ${vm} is there. Nothing was changed.`;
   throw new QuorateError("MACHINE_BUSY", message, "Bring it back first. See: quorate status");
 }
 

@@ -1,5 +1,5 @@
 /** Decides how the start guard is answered when a libvirt tool starts a managed VM (ADR 77 and 93). */
-import { quotedForShell, type VmId, type VmRecord } from "@quorate/contracts";
+import { isLeftUnprotected, quotedForShell, type VmId, type VmRecord } from "@quorate/contracts";
 import { runsUnderPlacement } from "../agent/observe.ts";
 import type { InstanceEnd } from "../agent/operations.ts";
 import type { VmHostState } from "../agent/state.ts";
@@ -37,11 +37,11 @@ export function deciderOfStart(
   nowUs: number,
 ): "node" | "hook" | "released" {
   const { node, followsTools } = host.config;
-  const { vm, handedBack, unprotected } = stored.record;
+  const { vm, handedBack } = stored.record;
   if (stored.node === node && handedBack !== undefined) return "released";
   if (followsTools !== true || !belongsTo(node, stored)) return "hook";
   // The hook lets an unprotected VM pass by itself.
-  return unprotected !== undefined && objectionToToolStart(host, vm, nowUs) !== null ? "hook" : "node";
+  return isLeftUnprotected(stored.record) && objectionToToolStart(host, vm, nowUs) !== null ? "hook" : "node";
 }
 
 export function planToolStart(host: VmHostState, start: ToolStart, nowUs: number): StartPlan {

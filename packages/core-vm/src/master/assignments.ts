@@ -13,7 +13,7 @@ import { graceFieldFor } from "./lease-grace.ts";
 import { ordersByHost } from "./orders.ts";
 import { answered, instanceAt, isLeaving } from "./queries.ts";
 import type { RelocatorContext, SentAssignment, SentPlacement } from "./state.ts";
-import { marksFor } from "./unprotected-marks.ts";
+import { markFieldFor } from "./unprotected-marks.ts";
 
 /** Sends the assignments that the pass has changed. */
 export function sendChangedAssignments(context: RelocatorContext): void {
@@ -31,7 +31,7 @@ function sendIfChanged(context: RelocatorContext, report: VmReport, orders: VmOr
   const { node, incarnation } = report;
   const { view } = quorumStatus;
   const clears = isLeaving(context, node) ? { clears: true } : {};
-  const body = { ...clears, ...marksFor(context, node), ...graceFieldFor(context, node), orders };
+  const body = { ...clears, ...markFieldFor(context, node), ...graceFieldFor(context, node), orders };
   const isUnconfirmed = orders.some(
     ({ vm, kind }) => kind !== "destroy" && instanceAt(context, node, vm)?.confirmed === false,
   );

@@ -1,5 +1,6 @@
 /** The transitions from `placed` to `migrating` and `restarting`. */
 import {
+  isLeftUnprotected,
   type Issuer,
   type MoveMark,
   type NodeId,
@@ -232,8 +233,7 @@ function whyNotMoved(
     return (record.snapshot ?? null) === null
       ? "its disk is on its host only"
       : `it writes to a snapshot on its host (${record.snapshot}), which must be merged first`;
-  if (record.unprotected !== undefined)
-    return `it is unprotected (quorate vm protect ${quotedForShell(entry.vm)})`;
+  if (isLeftUnprotected(record)) return `it is unprotected (quorate vm protect ${quotedForShell(entry.vm)})`;
   const instance = instanceAt(context, entry.state.owner, entry.vm);
   if (instance?.held === true && instance.pausedBy === undefined)
     return `it is paused (on node ${entry.state.owner}: virsh resume ${quotedForShell(entry.vm)})`;

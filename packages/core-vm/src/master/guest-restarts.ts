@@ -1,5 +1,12 @@
 /** `on_failure: restart`: restarts guests that have panicked, tripped their watchdog or failed their probe. */
-import { type InstanceReport, type NodeId, rulesOf, VM_RULE_DEFAULTS, type VmId } from "@quorate/contracts";
+import {
+  type InstanceReport,
+  isLeftUnprotected,
+  type NodeId,
+  rulesOf,
+  VM_RULE_DEFAULTS,
+  type VmId,
+} from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
 import { isLeaving, newestRecord } from "./queries.ts";
 import { currentInstance, entryNamed, missingDependencies } from "./readiness.ts";
@@ -75,7 +82,7 @@ function reviewGuest(
   // A guest with one failing probe may still do other work, so it is not shut down if it could not start again.
   const why =
     (context.quorumStatus.disarmed ? "automatic failover is off" : null) ??
-    (record.unprotected === undefined ? null : "it is unprotected") ??
+    (isLeftUnprotected(record) ? "it is unprotected" : null) ??
     (context.masterState.moves[vm] === undefined ? null : "it is about to be moved") ??
     (pausedBy === undefined ? (health?.exemption ?? shared ?? whyNoStart(context, entry)) : null);
   if (why !== null) return hold(context, entry, "VM_RESTART_HELD", `is not restarted: ${why}.`);

@@ -1,5 +1,5 @@
 /** Chooses and checks the host to which a running VM moves. */
-import { type NodeId, rulesOf, type VmId, type VmRecord } from "@quorate/contracts";
+import { isLeftUnprotected, type NodeId, rulesOf, type VmId, type VmRecord } from "@quorate/contracts";
 import { runsOnLocalDisk } from "../placement.ts";
 import type { PlanPolicy, PlanVm } from "../planner/planner.ts";
 import { notMigratableReason, whyNotMigratable } from "./migration-blockers.ts";
@@ -66,11 +66,11 @@ function leavingWith(
   isWanted: (vm: VmId) => boolean,
 ): PlanVm[] {
   return managedVms(context).flatMap(({ entry, newest }) => {
-    const { wanted, unprotected, move } = newest.record;
+    const { wanted, move } = newest.record;
     const leaves =
       entry.state.owner === state.owner && entry.state.name !== "migrating" && wanted === "running";
     if (!leaves || entry.vm === vm || !isWanted(entry.vm)) return [];
-    if (runsOnLocalDisk(newest.record) || unprotected !== undefined) return [];
+    if (runsOnLocalDisk(newest.record) || isLeftUnprotected(newest.record)) return [];
     if (staysOnNetwork(context, newest.record)) return [];
     const needsLive = (move ?? "live") === "live";
     if (needsLive && whyNotMigratable(context, entry) !== null) return [];
@@ -93,7 +93,7 @@ export function canReceive(
 
 export function isMovable(context: RelocatorContext, entry: OwnedEntry, record: VmRecord): boolean {
   if (staysOnNetwork(context, record)) return false;
-  return !runsOnLocalDisk(record) && record.unprotected === undefined && isRunning(context, entry, record);
+  return !runsOnLocalDisk(record) && !isLeftUnprotected(record) && isRunning(context, entry, record);
 }
 
 /**
@@ -107,7 +107,7 @@ export function isMovablePaused(context: RelocatorContext, entry: OwnedEntry, re
   if (instance.pausedBy !== undefined || instance.condition !== undefined) return false;
   if (record.wanted !== "running" || record.move === "restart" || staysOnNetwork(context, record))
     return false;
-  if (runsOnLocalDisk(record) || record.unprotected !== undefined) return false;
+  if (runsOnLocalDisk(record) || isLeftUnprotected(record)) return false;
   const { owner } = entry.state;
   return context.quorumStatus.members.includes(owner) && !isBackSoon(context, owner);
 }

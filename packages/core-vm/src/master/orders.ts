@@ -7,7 +7,7 @@ import { hasArrived, instanceAt, isSameInstance, isSpent, newestRecord, recordAt
 import { entryNamed } from "./readiness.ts";
 import { isShutdownHeld } from "./start-order.ts";
 import type { RelocatorContext, VmEntry } from "./state.ts";
-import { isMarkedEverywhere } from "./unprotected-marks.ts";
+import { isMarkCommitted } from "./unprotected-marks.ts";
 import { type Migration, migrationOf } from "./vm-state.ts";
 
 /** Returns each host's orders, sorted by VM. A host gets none for a VM that it neither has, owns nor receives. */
@@ -80,7 +80,7 @@ function ownerOrder(context: RelocatorContext, node: NodeId, entry: VmEntry): Vm
     return { kind: "stop", vm, placement, ...mark, ...(state.restart.hasFailed && { hasFailed: true }) };
   }
   const stays = entry.staysBehind ? { stays: true } : {};
-  const marked = state.name !== "migrating" && isMarkedEverywhere(context, vm) ? { marked: true } : {};
+  const marked = state.name !== "migrating" && isMarkCommitted(context, vm) ? { marked: true } : {};
   const fence = entry.fence === undefined ? {} : { fence: entry.fence };
   const ordered = withLastRun(context, record);
   return { kind: "run", vm, placement, record: ordered, waitUs: 0, ...fence, ...stays, ...marked };

@@ -6,6 +6,7 @@ import type { PlanVm } from "../planner/planner.ts";
 import { prove, whyNotOff } from "./power-off-proofs.ts";
 import { entryOf } from "./recognise.ts";
 import { awaitedHosts } from "./relocate-after.ts";
+import { isDesiredRead } from "./start-blockers/records.ts";
 import type { OffAttempt, RelocatorState, RelocatorContext } from "./state.ts";
 import {
   answered,
@@ -93,7 +94,8 @@ function mayBeAsked(context: RelocatorContext, node: NodeId): boolean {
     wakeAt(context, (state.heardAtUs[node] ?? 0) + state.config.tokenUs);
   // A power-off would also end the host's unprotected VMs, and such a host may be silent on purpose.
   if (whyNotOff(state, node, nowUs) !== null || hasUnprotected(context, node)) return false;
-  return !mayBeBooting(context, node);
+  // Only the cluster's records may know of such a VM.
+  return isDesiredRead(context) && !mayBeBooting(context, node);
 }
 
 /**

@@ -9,7 +9,7 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import { indexOf, type VmIndex } from "../cluster/vm-index.ts";
-import { unprotectedOn } from "./unprotected-marks.ts";
+import { mayRunUnprotected, unprotectedOn } from "./unprotected-marks.ts";
 import {
   copyMasterState,
   type VmEntry,
@@ -19,7 +19,7 @@ import {
   RelocatorContext,
 } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
-import { isGated, samePlacement } from "../placement.ts";
+import { isFencedByLease, isGated, samePlacement } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
 import { graceEndUs, hasGraceEnded } from "./lease-grace.ts";
 import { migrationOf } from "./vm-state.ts";
@@ -94,17 +94,25 @@ function isFencedByProof(context: RelocatorContext, node: NodeId, record: VmReco
 
 /**
  * Whether the host is fenced for the VM, or will be when the lease grace ends. A VM that is not gated needs proof that
- * the host is off or was reset, and an unprotected VM needs proof that the host is off.
+ * the host is off or was reset, unless another is its sole host. A marked VM needs proof that the host is off.
  */
 export function needsNoMoreProof(context: RelocatorContext, node: NodeId, record: VmRecord | null): boolean {
   if (!isFenced(context, node)) return false;
   if (record === null || context.masterState.proofs[node] !== undefined) return true;
-  if (unprotectedOn(context, record.vm) === node) return false;
+  if (mayRunUnprotected(context, node, record.vm)) return false;
   if (isGated(record)) return true;
+  if ((soleHostOf(context, record.vm) ?? node) !== node) return true;
   // A removed host matters only for the VMs whose newest record it holds.
   if (isRemoved(context, node) && newestRecord(context, record.vm)?.node !== node) return true;
   const atUs = resetAtUs(context, node, record.vm);
   return atUs !== null && !waitsUntil(context, atUs);
+}
+
+/** Returns the only host that can have an instance of a VM with a local disk. Any other record than its own may be outdated. */
+export function soleHostOf(context: RelocatorContext, vm: VmId): NodeId | undefined {
+  const newest = newestRecord(context, vm);
+  if (newest?.record.storage !== "local" || newest.record.soleHost !== newest.node) return undefined;
+  return newest.record.released?.to == null && answered(context, newest.node) ? newest.node : undefined;
 }
 
 /** Watchdog timeouts are whole seconds, and a driver may add one more. */
@@ -191,13 +199,13 @@ export function forecastContext(state: ActiveMasterState, nowUs: number): Reloca
 
 /**
  * Returns the hosts that may run a VM without a lease: those with the newest, unreleased record of a VM that is not
- * gated, and those that a mark names.
+ * gated, or has a mark.
  */
 export function ungatedHolders(known: VmIndex): NodeId[] {
   const ungated = [...known.newest.values()].filter(
-    ({ record }) => record.released === null && !isGated(record),
+    ({ record }) => record.released === null && !isFencedByLease(record),
   );
-  return [...ungated, ...known.marks.values()].map(({ node }) => node);
+  return ungated.map(({ node }) => node);
 }
 
 /** Whether the host is neither on the node list nor in the view. */

@@ -20,6 +20,7 @@ import {
   newestRecord,
   recordAt,
   reportOf,
+  soleHostOf,
 } from "./queries.ts";
 import { waitForHolders, waitForDiskHost, waitForReturn } from "./wait-reasons.ts";
 import { FIRST_PLACEMENT, nameOf, samePlacement } from "../placement.ts";
@@ -134,8 +135,10 @@ function findOwner(context: RelocatorContext, vm: VmId): Found | null {
     return foundAt(best, "no master has assigned it to another node since");
   }
   if (best !== undefined && newer && recordAt(context, best.node, vm)?.unprotected?.stage === "open") {
-    return foundAt(best, "it has been running there unprotected");
+    return foundAt(best, "it has been running there without needing a lease");
   }
+  if (best !== undefined && newer && soleHostOf(context, vm) === best.node)
+    return foundAt(best, "its disk is there, and no other host has been given it");
   if (newest !== null && !answered(context, newest.node) && waitForReturn(context, newest)) return null;
   const open = nodes.filter(
     (node) => !answered(context, node) && !needsNoMoreProof(context, node, newest?.record ?? null),

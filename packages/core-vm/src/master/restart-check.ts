@@ -1,5 +1,11 @@
 /** A VM that works is shut down for a restart only if it could start again. */
-import { hasSafeDefaults, type PlacementName, quotedForShell, type VmId } from "@quorate/contracts";
+import {
+  hasSafeDefaults,
+  isLeftUnprotected,
+  type PlacementName,
+  quotedForShell,
+  type VmId,
+} from "@quorate/contracts";
 import { guestMemoryMib } from "../agent/host-memory.ts";
 import { samePlacement } from "../placement.ts";
 import type { PlanVm } from "../planner/planner.ts";
@@ -26,7 +32,7 @@ export function whyNotRestarted(
     return "it is not running, or is being moved or stopped";
   if (!samePlacement(entry.placement, placement)) return "it has just been restarted or moved";
   // The next instance would be protected, which the administrator has decided against.
-  if (record.unprotected !== undefined) return `it is unprotected (quorate vm protect ${quotedForShell(vm)})`;
+  if (isLeftUnprotected(record)) return `it is unprotected (quorate vm protect ${quotedForShell(vm)})`;
   const { owner } = entry.state;
   if (isLeaving(context, owner)) return `node ${owner} is stopping`;
   if (lacksDisk(context, owner)) return `the disk of node ${owner} is not writable`;

@@ -1,4 +1,4 @@
-import type { NodeId, VmRecord } from "@quorate/contracts";
+import { isLeftUnprotected, type NodeId, type VmRecord } from "@quorate/contracts";
 import { type VmEntry, isOwned, type OwnedEntry, type RelocatorContext } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { candidateNodes, lacksDisk, lacksNetwork, lacksStorage } from "./place.ts";
@@ -23,8 +23,8 @@ import { staysOnNetwork, whyKeptByNetwork } from "./host-networks.ts";
 const OTHER_HOST_WAIT_TOKENS = 3;
 
 /**
- * Handles the VMs of stopping hosts that `beginMoves` cannot migrate live. They stay if their node is coming back soon
- * and they do not rely on the watchdog. The others are all shut down at once, and each is placed like any other VM when
+ * Handles the VMs of stopping hosts that `beginMoves` cannot migrate live. They stay if they run on without Quorate, or if
+ * their node is coming back soon and they do not rely on the watchdog. The others are all shut down at once, and each is placed like any other VM when
  * its host has stored the placement as released.
  */
 export function clearStoppingHosts(context: RelocatorContext): void {
@@ -37,13 +37,14 @@ export function clearStoppingHosts(context: RelocatorContext): void {
     entry.staysBehind = false;
     if (entry.state.name !== "placed" || !isLeaving(context, entry.state.owner)) continue;
     if (newest.record.wanted !== "running") continue;
-    if (newest.record.unprotected !== undefined && !reliesOnWatchdog(newest.record)) continue;
+    if (isLeftUnprotected(newest.record) && !reliesOnWatchdog(newest.record)) continue;
     // A VM that relies on the watchdog keeps it armed, and nothing feeds it while the node is away, so the whole host
     // would be reset.
     const comesBack = isBackSoon(context, entry.state.owner) && !reliesOnWatchdog(newest.record);
     if (newest.record.storage === "local" && comesBack) continue;
     const instance = instanceAt(context, entry.state.owner, vm);
     if (!isSameInstance(instance, entry.placement) || !instance.confirmed) continue;
+    if (instance.unprotected === true && instance.stays === true) continue;
     if (instance.state !== "running" && instance.held !== true) continue;
     const isStuck = instance.held === true && !isMovablePaused(context, entry, newest.record);
     const why = isStuck ? "it is paused" : whyNotLive(context, entry, newest);

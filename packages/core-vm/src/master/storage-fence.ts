@@ -13,6 +13,7 @@ import { runsHandedBack, samePlacement, usesFencingStorage } from "../placement.
 import { holdsNone, isFenced, isRemoved, newestRecord, recordAt } from "./queries.ts";
 import { isHostAwaited } from "./relocate-after.ts";
 import { block, type RelocatorContext } from "./state.ts";
+import { unprotectedOn } from "./unprotected-marks.ts";
 import { isAwaited } from "./wait-reasons.ts";
 
 /** Returns the fence for a start of the VM at this moment. */
@@ -76,7 +77,7 @@ function lostHosts(context: RelocatorContext): LostHosts {
   const lost: LostHosts = { awaited: new Map(), unprotected: new Map(), withOutdated: new Set(outdated) };
   for (const [vm, { node: holder, record }] of known.newest) {
     if (!usesFencingStorage(record) || runsHandedBack(record)) continue;
-    const marked = known.marks.get(vm)?.node;
+    const marked = unprotectedOn(context, vm);
     if (marked !== undefined && masterState.proofs[marked] === undefined) lost.unprotected.set(marked, vm);
     if (record.released !== null) continue;
     const node = masterState.table[vm]?.state.owner ?? holder;
@@ -97,7 +98,7 @@ function mayRunOutdated(context: RelocatorContext, node: NodeId): boolean {
     const newest = newestRecord(context, own.vm)?.record ?? own;
     if (own.released !== null || !(usesFencingStorage(own) || usesFencingStorage(newest))) continue;
     // Its mark keeps other VMs off its disks.
-    if (runsHandedBack(newest) && context.known.marks.has(own.vm)) continue;
+    if (runsHandedBack(newest) && newest.unprotected !== undefined) continue;
     const running = runningDefinition(own);
     if (newest.wanted === "undefined" || running !== newest.definition) return true;
   }

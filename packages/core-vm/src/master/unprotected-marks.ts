@@ -1,54 +1,66 @@
+/**
+ * The master's side of the marks, with which VMs run without a lease (ADR 114). The owner's record may not reach a later
+ * master, so a mark counts once it is in the cluster's records, which every master reads before it starts a VM.
+ */
 import {
-  compareRecords,
+  givesUpFailover,
+  isPreviousRelease,
   type NodeId,
-  type UnprotectedMark,
   type VmAssignment,
   type VmId,
 } from "@quorate/contracts";
-import { runsHandedBack } from "../placement.ts";
+import type { VmIndex } from "../cluster/vm-index.ts";
+import { desiredOf } from "../desired.ts";
+import { runsHandedBack, samePlacement } from "../placement.ts";
 import type { RelocatorContext } from "./state.ts";
-
-/**
- * The master's side of unprotected VMs, which run without a lease (ADR 46). The owner's record may not reach a later
- * master, so every host stores a mark, and any future master finds one on its own disk.
- */
 
 /** Returns the node on which the VM may be running without a lease. */
 export function unprotectedOn({ known }: RelocatorContext, vm: VmId): NodeId | undefined {
-  return known.marks.get(vm)?.node;
+  const newest = known.newest.get(vm);
+  return newest?.record.unprotected === undefined ? undefined : newest.node;
 }
 
-/** A released VM does not count. Like any unmanaged VM, it holds up no failover. */
-export function hasUnprotected({ known }: RelocatorContext, node: NodeId): boolean {
-  return [...known.marks.values()].some(
-    (mark) => mark.node === node && !runsHandedBack(known.newest.get(mark.vm)?.record),
-  );
+/** The entry of a new VM with a forgotten VM's name still has that one's mark, but no longer names its host. */
+export function mayRunUnprotected(context: RelocatorContext, node: NodeId, vm: VmId): boolean {
+  const marked = unprotectedOn(context, vm);
+  return marked !== undefined && (marked === node || (entryOf(context, vm)?.createdBy ?? 0) > 0);
 }
 
-/**
- * Whether every node that could become master has stored the mark. A node that is on none of these lists cannot become
- * master.
- */
-export function isMarkedEverywhere({ known, state, quorumStatus }: RelocatorContext, vm: VmId): boolean {
-  const mark = known.marks.get(vm);
-  if (mark === undefined) return false;
-  const nodes = [
-    ...state.config.nodes,
-    ...quorumStatus.members,
-    ...quorumStatus.fences.map(({ node }) => node),
-  ];
-  return nodes.every((node) => isSame(known.at.get(node)?.marks.get(vm), mark));
+/** Every waiting VM asks for these hosts, and finding them takes a pass over all VMs. */
+const WITHOUT_FAILOVER = new WeakMap<VmIndex["newest"], ReadonlySet<NodeId>>();
+
+/** Neither a bound VM nor a released one counts. Like any unmanaged VM, they hold up no failover. */
+export function hasUnprotected({ known: { newest } }: RelocatorContext, node: NodeId): boolean {
+  const find = () =>
+    new Set(
+      newest
+        .values()
+        .filter(({ record }) => givesUpFailover(record) && !runsHandedBack(record))
+        .map((each) => each.node),
+    );
+  return WITHOUT_FAILOVER.getOrInsertComputed(newest, find).has(node);
 }
 
-/** Returns the marks that a host must add or remove. */
-export function marksFor({ known }: RelocatorContext, node: NodeId): Pick<VmAssignment, "marks"> {
-  const own = known.at.get(node)?.marks;
-  if (own === undefined || own.size + known.marks.size === 0) return {};
-  const add = [...known.marks.values()].filter((mark) => !isSame(own.get(mark.vm), mark));
-  const remove = [...own.values()].filter(({ vm }) => !known.marks.has(vm));
-  return add.length + remove.length === 0 ? {} : { marks: { add, remove } };
+/** Whether the cluster's records have the mark of the VM's newest record. */
+export function isMarkCommitted(context: RelocatorContext, vm: VmId): boolean {
+  const record = context.known.newest.get(vm)?.record;
+  if (record?.unprotected === undefined) return false;
+  const { placement, unprotected } = entryOf(context, vm)?.record ?? {};
+  return samePlacement(placement, record.placement) && unprotected?.revision === record.unprotected.revision;
 }
 
-function isSame(own: UnprotectedMark | undefined, mark: UnprotectedMark): boolean {
-  return own !== undefined && compareRecords(own, mark) === 0;
+/** Returns the part of a host's assignment that says which VMs it marks. 1.1.0 would take each mark for an operator's. */
+export function markFieldFor(
+  { state, quorumStatus }: RelocatorContext,
+  node: NodeId,
+): Pick<VmAssignment, "mayMark"> {
+  const { reports } = state.cluster;
+  if (state.config.nodes.some((each) => isPreviousRelease(reports[each]) || reports[each]?.goesBack === true))
+    return {};
+  const isEnding = quorumStatus.members.some((each) => each !== node && reports[each]?.takesQuorum === true);
+  return { mayMark: isEnding ? "all" : "bound" };
+}
+
+function entryOf({ state }: RelocatorContext, vm: VmId) {
+  return desiredOf(state.cluster.desired?.vms ?? {}, vm);
 }

@@ -1,4 +1,4 @@
-import type { NodeId, Reason, VmId } from "@quorate/contracts";
+import { isLeftUnprotected, type NodeId, type Reason, type VmId } from "@quorate/contracts";
 import { runsOnLocalDisk } from "../placement.ts";
 import { beginMoves } from "../master/begin-moves.ts";
 import { forecastContext } from "../master/queries.ts";
@@ -38,7 +38,7 @@ export function whyStays(context: RelocatorContext, vm: VmId, node: NodeId): Rea
   const isLocal = record !== undefined && runsOnLocalDisk(record);
   if (record !== undefined && !isLocal && staysOnNetwork(context, record))
     return hostNetworkReason(record, node);
-  const now = known.marks.has(vm) ? "while it is unprotected" : "at present";
+  const now = record !== undefined && isLeftUnprotected(record) ? "while it is unprotected" : "at present";
   const why = isLocal ? `The disk of ${vm} is on node ${node} only` : `${vm} cannot be live-migrated ${now}`;
   return state.blocked[vm] ?? { code: isLocal ? "VM_LOCAL_STORAGE" : "VM_MOVE_WAITS", message: `${why}.` };
 }

@@ -1,5 +1,12 @@
 /** Which VMs the answer to a filtered request `machines` holds. */
-import { replicatedStorage, rulesOf, type VmFilter, type VmId, type VmReport } from "@quorate/contracts";
+import {
+  givesUpFailover,
+  replicatedStorage,
+  rulesOf,
+  type VmFilter,
+  type VmId,
+  type VmReport,
+} from "@quorate/contracts";
 import type { Inventory } from "../cluster/inventory.ts";
 import type { ClusterReader } from "./cluster-reader.ts";
 import type { MasterReader } from "./master-reader.ts";
@@ -43,7 +50,7 @@ export function withRelatedVms(readers: VmReaders, asked: ReadonlySet<VmId>): Re
   // An unprotected VM on a SAN keeps its host from being fenced there for the other VMs.
   const unprotected = inventory
     .all()
-    .filter(({ record }) => record.unprotected !== undefined)
+    .filter(({ record }) => givesUpFailover(record))
     .filter(({ record }) => record.fencedByStorage === true || record.started?.fencedByStorage === true)
     .map(({ record }) => record.vm);
   return new Set([...asked, ...members, ...awaited, ...unprotected]);
@@ -72,7 +79,6 @@ export function reportAbout(
     copies: report.copies.filter(isSelected),
     failures: report.failures.filter(isSelected),
     forcedOff: report.forcedOff?.filter(isSelected),
-    marks: report.marks?.filter(isSelected),
     restarts: report.restarts?.filter(isSelected),
     portals: report.portals?.filter(isSelected),
     storageHandovers: report.storageHandovers?.filter(isSelected),

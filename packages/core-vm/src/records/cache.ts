@@ -2,6 +2,7 @@
 import {
   type DesiredVm,
   DesiredVmSchema,
+  givesUpFailover,
   type LeaseGrace,
   LeaseGraceSchema,
   type NodeId,
@@ -190,7 +191,12 @@ export class RecordsCache {
         : [entry, writeOf(basis, REPLICATION_PREFIX + replication.id, replication)];
     });
     if (kind === "definition") writes.push(writeOf(basis, DEFINITIONS_KEY, null));
-    return { writes, texts: changes.flatMap(({ xml }) => xml ?? []), isOptional: kind === "upkeep" };
+    // An operator or a stopping host waits for such a mark, so it is committed even if the quorum needs the witness.
+    const isAwaited = changes.some(
+      ({ desired: { record } }) => record.unprotected?.stage === "asked" && givesUpFailover(record),
+    );
+    const isOptional = kind === "upkeep" && !isAwaited;
+    return { writes, texts: changes.flatMap(({ xml }) => xml ?? []), isOptional };
   }
 
   /**

@@ -59,7 +59,7 @@ const VmsStatusSchema = z
       .array(z.object({ vm: z.string(), node: NodeIdSchema }))
       .readonly()
       .optional()
-      .describe("They run on without a quorum and without Quorate; missing: none."),
+      .describe("An operator has them run on without a quorum and without Quorate; missing: none."),
     fencingNotes: z
       .array(FencingNoteSchema)
       .readonly()

@@ -1,12 +1,16 @@
 import {
+  bindingOf,
   type DiskDoubt,
   fullDiskText,
   gainsByMigration,
+  givesUpFailover,
   HostNames,
   hostNetworksText,
   type InstanceReport,
+  isLeftUnprotected,
   keptNetworksOf,
   leaveNetworkHint,
+  MARK_CAUSE_TEXTS,
   newestRecordOf,
   type NodeId,
   printable,
@@ -108,6 +112,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     const neighbour =
       record.fencedByStorage === true && node !== null ? unprotectedWriters.get(node) : undefined;
     const isHeldBack = neighbour !== undefined && record.unprotected === undefined;
+    const needsOperator = isHeldBack || record.unprotected?.cause === "departure";
     const { why = null, remedy: roomRemedy } = noOtherHost.get(vm) ?? {};
     const hostNetworks = keptNetworksOf(record, own.rules);
     const mayLeave = record.storage !== "local" && hostNetworks.length === 0;
@@ -137,13 +142,14 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         ...(isChecked ? { noOtherHost: why } : {}),
         ...(isChecked && roomRemedy !== undefined && { roomRemedy }),
         ...(conflict === undefined ? {} : { diskInUse: true }),
-        hasDevice: !isHeldBack && own.powerDevices?.includes(node ?? stored.node) === true,
+        hasDevice: !needsOperator && own.powerDevices?.includes(node ?? stored.node) === true,
         // A watchdog that no longer guards the instance guarantees nothing.
         watchdogS:
-          record.watchdogUs === undefined || instance?.unguarded === true || isHeldBack
+          record.watchdogUs === undefined || instance?.unguarded === true || needsOperator
             ? null
             : record.watchdogUs / 1_000_000,
-        unprotected: record.unprotected !== undefined,
+        unprotected: isLeftUnprotected(record),
+        ...runsWithoutQuorumOf(record),
         ...(own.followsTools === true && { followsTools: true }),
         ...(heldOn === undefined ? {} : { heldOn }),
         ...(record.move === undefined ? {} : { move: record.move }),
@@ -176,18 +182,12 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
   return withGroupNotes(own.groups, lines);
 }
 
-/**
- * Returns the VMs that may run without a lease, and their hosts. The marks that other hosts store count too, because
- * the VM's own host may not have reported.
- */
+/** Returns the VMs that an operator has left unprotected, and their hosts. */
 export function unprotectedOf(known: KnownVms): { vm: string; node: NodeId }[] {
-  const nodes = new Map(
-    known.reports.flatMap(({ marks = [] }) => marks.map(({ vm, node }) => [vm, node] as const)),
-  );
-  for (const [vm, { node, record }] of newestOf(known.reports))
-    if (record.unprotected !== undefined) nodes.set(vm, node);
-  for (const { vm } of releasedOf(known)) nodes.delete(vm);
-  return [...nodes].map(([vm, node]) => ({ vm, node })).sort((left, right) => (left.vm < right.vm ? -1 : 1));
+  return [...recordsOf(known).values()]
+    .filter(({ record }) => isLeftUnprotected(record) && record.handedBack === undefined)
+    .map(({ node, record }) => ({ vm: record.vm, node }))
+    .sort((left, right) => (left.vm < right.vm ? -1 : 1));
 }
 
 /** Returns the VMs that `vm release` has handed back, and whether each may still have its process of that time. */
@@ -356,8 +356,20 @@ export function usesLocalDisk({ storage, hasLocalDisk }: Pick<VmLine, "storage" 
 
 function obstaclesOf(named: readonly string[], record: VmRecord): string[] {
   const { vm, unprotected } = record;
-  const ordered = `it is unprotected (to end that: quorate vm protect ${quotedForShell(vm)})`;
-  return [...(unprotected === undefined ? [] : [ordered]), ...ungatedOf(named, record)];
+  const why =
+    unprotected?.cause === "departure"
+      ? `it runs on without a quorum, because ${MARK_CAUSE_TEXTS.departure}. That ends by itself once the quorum is back`
+      : `it is unprotected (to end that: quorate vm protect ${quotedForShell(vm)})`;
+  return [...(givesUpFailover(record) ? [why] : []), ...ungatedOf(named, record)];
+}
+
+/** A VM that runs under no mark of Quorate's own is described as it will be once it has one. */
+function runsWithoutQuorumOf(record: VmRecord): Pick<VmLine, "runsWithoutQuorum"> {
+  const { released, unprotected, fencedByStorage, watchdogUs } = record;
+  const hasOwn = released === null && !isLeftUnprotected(record);
+  const next = fencedByStorage === true || watchdogUs !== undefined ? null : bindingOf(record);
+  const cause = hasOwn ? (unprotected?.stage === "open" ? unprotected.cause : null) : next;
+  return cause == null ? {} : { runsWithoutQuorum: cause };
 }
 
 function ungatedOf(named: readonly string[], { gated, started }: VmRecord): string[] {
@@ -386,8 +398,14 @@ const COLUMNS: readonly { title: string; of: (line: VmLine, hosts: HostNames) =>
   { title: "PRIO", of: (line: VmLine) => String(line.prio) },
   { title: "MEMORY", of: (line: VmLine) => `${line.memoryMib} MiB` },
   { title: "VCPUS", of: (line: VmLine) => String(line.vcpus) },
+  { title: "WITHOUT QUORUM", of: withoutQuorum },
   { title: "RELOCATABLE", of: relocatable },
 ];
+
+/** Says what becomes of the VM when its host loses the quorum. */
+function withoutQuorum({ unprotected, runsWithoutQuorum }: VmLine): "runs on" | "pauses" {
+  return unprotected || runsWithoutQuorum !== undefined ? "runs on" : "pauses";
+}
 
 /** Returns the RELOCATABLE column, which shows before any failure whether the VM could fail over. */
 export function relocatable(line: VmLine) {
@@ -467,7 +485,10 @@ export function vmTable(lines: readonly VmLine[], hosts = new HostNames([])): st
   if (lines.length === 0)
     return "Quorate manages no VMs yet. To see those of libvirt: quorate vm discover. To add a new one: quorate vm define FILE\n";
   const isWatched = lines.some((line) => line.rules?.probe !== undefined || line.health !== undefined);
-  const columns = COLUMNS.filter(({ title }) => title !== "HEALTH" || isWatched);
+  const isMixed = lines.some((line) => line.storage === "local" || withoutQuorum(line) === "runs on");
+  const columns = COLUMNS.filter(
+    ({ title }) => (title !== "HEALTH" || isWatched) && (title !== "WITHOUT QUORUM" || isMixed),
+  );
   const rows = [
     columns.map(({ title }) => title),
     ...lines.map((line) => columns.map(({ of }) => of(line, hosts))),

@@ -2,14 +2,15 @@
 import {
   FailbackWaitSchema,
   GuestHealthSchema,
-  VmRulesSchema,
-  UnmetRequirementSchema,
+  MarkCauseSchema,
   MigrationProgressSchema,
   NodeIdSchema,
   ReplicatedVmSchema,
   REQUESTS,
+  UnmetRequirementSchema,
   VmMoveSchema,
   VmRecordSchema,
+  VmRulesSchema,
 } from "@quorate/contracts";
 import { z } from "zod";
 
@@ -113,6 +114,9 @@ const VmLineSchema = z
       .describe(
         "It is to run on without Quorate (`quorate vm unprotect`), so it is neither moved nor started elsewhere.",
       ),
+    runsWithoutQuorum: MarkCauseSchema.optional().describe(
+      "Why it runs on without a quorum although no operator has asked for that: `disk` if only its host has its disk, `departure` if the stop of another host has taken the quorum away. Missing: it is paused, unless it is `unprotected`.",
+    ),
     followsTools: z
       .boolean()
       .optional()

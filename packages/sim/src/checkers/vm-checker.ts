@@ -1,4 +1,12 @@
-import { newestRecordOf, type NodeId, quorumOf, type VmAssignment, type VmRecord } from "@quorate/contracts";
+import {
+  bindingOf,
+  isLeftUnprotected,
+  newestRecordOf,
+  type NodeId,
+  quorumOf,
+  type VmAssignment,
+  type VmRecord,
+} from "@quorate/contracts";
 import type { VmStep } from "@quorate/core-vm";
 import type { Checker } from "./checker.ts";
 import type { CommandChecker, PlacingMaster } from "./command-checker.ts";
@@ -44,6 +52,8 @@ export class VmChecker {
    * the VM since.
    */
   private readonly expected = new Set<string>();
+  /** The host on which each definition with a local disk was first started. */
+  private readonly diskHosts = new Map<string, NodeId>();
 
   constructor(world: CheckedWorld) {
     this.world = world;
@@ -146,6 +156,8 @@ export class VmChecker {
     if (step.kind === "renew-gates" && known.atUs < host.nodeGates.openedAtUs)
       for (const { vm, endless } of step.open) if (endless !== true) this.checkStillOpen(host, vm);
     if (step.kind !== "start-instance" && step.kind !== "resume-instance") return;
+    // A guest that needs no lease is resumed without one, so that it can shut down.
+    if (step.kind === "resume-instance" && host.vmKernel?.isEndless(step.vm) === true) return;
     this.world.countFault(`vm-${step.kind}`);
     const { checker } = this.world;
     const what = `node ${host.id}: ${step.kind} ${step.vm}`;
@@ -155,7 +167,7 @@ export class VmChecker {
       step.record.started?.hold === undefined
     )
       checker.violate("INV-9", `${what} boots the guest, although its disks are held`);
-    if (step.kind === "start-instance") this.checkSettled(host, step.vm);
+    if (step.kind === "start-instance") this.checkStart(host, step.record);
     if (!host.nodeGates.open) checker.violate("INV-7", `${what} without a lease`);
     const leasedForUs = host.nowUs() - host.nodeGates.openedAtUs;
     if (
@@ -170,6 +182,21 @@ export class VmChecker {
         "INV-7",
         `${what} under term ${known.adopted.term}, having returned in term ${host.nodeGates.openedInTerm}`,
       );
+  }
+
+  private checkStart(host: Host, { vm, definition, storage }: VmRecord): void {
+    this.checkSettled(host, vm);
+    if (storage !== "local") return;
+    const diskHost = this.diskHosts.getOrInsert(definition, host.id);
+    if (diskHost !== host.id)
+      this.world.checker.violate("LOST", `node ${host.id} starts ${vm}, whose disk is on node ${diskHost}`);
+  }
+
+  /** Checks that an orderly poweroff ends no guest that runs without a lease, unless an operator has left it so. */
+  notePoweroff({ id, disk, vmKernel: kernel }: Host): void {
+    for (const { vm, unprotected } of disk.vmInventory.records)
+      if (unprotected?.cause !== undefined && kernel?.isEndless(vm) === true && kernel.instances.has(vm))
+        this.world.checker.violate("LIVENESS", `node ${id} powers off without shutting ${vm} down`);
   }
 
   /** Checks INV-3 at its cause, because few writes are delayed for long enough to arrive late. */
@@ -219,7 +246,8 @@ export class VmChecker {
     if (wanted === "running") {
       const at = hosts.filter((host) => host.serves(vm) && instanceOn(host)?.hold === undefined);
       if (at.length === 0 && this.waitsForRemovedHost(hosts, vm)) return [];
-      return at.length === 1 ? [] : [`${vm} runs on ${at.length} nodes`];
+      if (at.length !== 1) return [`${vm} runs on ${at.length} nodes`];
+      return this.canConfirm(hosts) ? at.flatMap((host) => wrongGateOf(host, vm)) : [];
     }
     return hosts.flatMap((host) => {
       const instance = instanceOn(host);
@@ -275,6 +303,16 @@ export class VmChecker {
     );
     return votes >= quorumOf(totalVotes);
   }
+}
+
+/** With a quorum, a VM's gates are endless only if it is bound or an operator wants that. A SAN exempts a bound one. */
+function wrongGateOf({ id, disk, vmKernel, nodeGates }: Host, vm: string): string[] {
+  const record = disk.vmInventory.records.find((each) => each.vm === vm);
+  if (record === undefined || isLeftUnprotected(record) || !nodeGates.open) return [];
+  const isOnSan = record.fencedByStorage === true || record.started?.fencedByStorage === true;
+  const isBound = bindingOf(record) !== null && !isOnSan && record.watchdogUs === undefined;
+  if (vmKernel?.isEndless(vm) === isBound) return [];
+  return [`${vm} on node ${id} would ${isBound ? "be paused" : "run on"} without a quorum`];
 }
 
 function newestOnDisks(hosts: readonly Host[], vm: string) {

@@ -1,5 +1,6 @@
 import type { Random } from "../random.ts";
 import { adoption } from "./adoption.ts";
+import { boundVms } from "./bound.ts";
 import { commandGenerators } from "./commands.ts";
 import { directed } from "./directed.ts";
 import { fullDisks } from "./full-disks.ts";
@@ -42,6 +43,7 @@ export const GENERATORS: readonly Generator[] = [
   ...fullDisks,
   ...ungated,
   ...adoption,
+  ...boundVms,
   ...liveChanges,
   ...recordsGenerators,
   ...restarts,

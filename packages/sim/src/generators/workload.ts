@@ -1,5 +1,6 @@
 /** What every default seed adds to its generator's faults: VMs, and what administrators and other programs do to them. */
-import type { FaultAction, FaultKind, StorageKind, ToolAction, VmCommand } from "../schedule.ts";
+import type { FaultAction, FaultKind, Schedule, StorageKind, ToolAction, VmCommand } from "../schedule.ts";
+import { LOCAL_DISK } from "../vm/initial-records.ts";
 import { otherNameOf } from "../vm/storage.ts";
 import { drawLengthUs, ids, sorted } from "./draw.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
@@ -31,7 +32,7 @@ export function withWorkload(base: Generator): Generator {
           atUs += drawLengthUs(random, tokenUs);
         }
       }
-      return {
+      const drawn: Schedule = {
         ...schedule,
         machines: VMS.length,
         libvirtTools: random.chance(0.85) ? "follow" : "ignore",
@@ -40,8 +41,21 @@ export function withWorkload(base: Generator): Generator {
         relocateAfterUs: random.pick([0, 2 * tokenUs, 5 * tokenUs]),
         actions: sorted([...faults, ...own, ...renames(input), ...restarts(input)]),
       };
+      // So would a VM with a local disk there.
+      return mayRelease && random.chance(0.4) ? withLocalDisks(drawn, input) : drawn;
     },
   };
+}
+
+/** Some VMs begin with a local disk, and definitions add and remove one. Half of the orderly stops are poweroffs. */
+function withLocalDisks(schedule: Schedule, { random }: GeneratorInput): Schedule {
+  const local = VMS.filter(() => random.chance(0.6));
+  const actions = schedule.actions.map((action): FaultAction => {
+    if (action.kind === "drain" && random.chance(0.5)) return { ...action, powersOff: true };
+    const isDefinition = action.kind === "vm-command" && action.command === "define";
+    return isDefinition && random.chance(0.5) ? { ...action, command: "define-local" } : action;
+  });
+  return { ...schedule, vmRecords: Object.fromEntries(local.map((vm) => [vm, LOCAL_DISK])), actions };
 }
 
 /** Each sequence ends with a running VM if nothing interferes, so that most VMs run for most of the time. */

@@ -45,7 +45,7 @@ export const ORDER_GUARDS = guards({
   },
   "restart-of-an-unprotected-vm": {
     rule: "An unprotected VM is not restarted.",
-    edits: edit(CHECK, "if (record.unprotected !== undefined)", "if (false)"),
+    edits: edit(CHECK, "if (isLeftUnprotected(record))", "if (false)"),
     attempts,
   },
   "restart-on-a-stopping-host": {

@@ -64,7 +64,7 @@ export const OWNER_GUARDS = guards({
   },
   "orphan-is-gated": {
     rule: "The master takes over the record of a removed host only if the VM is released or gated.",
-    edits: edit(DESIRED, "base.released === null && isGated(base)", "base.released === null"),
+    edits: edit(DESIRED, "base.released === null && isFencedByLease(base)", "base.released === null"),
     attempts: CASES,
   },
   "orphan-is-idle": {

@@ -33,7 +33,7 @@ import type { CommandChecker } from "../checkers/command-checker.ts";
 import { uuidOfName } from "../domains/texts.ts";
 import type { Host } from "../host/host.ts";
 import type { VmCommand } from "../schedule.ts";
-import { replicaOf, settingsOf, uuidOf } from "../vm/initial-records.ts";
+import { LOCAL_DISK, replicaOf, settingsOf, uuidOf } from "../vm/initial-records.ts";
 import { otherNameOf } from "../vm/storage.ts";
 import type { RecordsClient } from "./client.ts";
 
@@ -135,6 +135,8 @@ function writesFor(site: Site, vm: string, command: Command): Write[] {
       return asking({}, planPolicy(view, NO_STATUS, null, { ...request, relocateAfterMs: null }));
     case "define":
       return defineWrites(site, view, vm);
+    case "define-local":
+      return defineWrites(site, view, vm, LOCAL_DISK);
     case "rename":
       return renameWrites(site, view, vm);
     case "hold":
@@ -150,12 +152,12 @@ function writesFor(site: Site, vm: string, command: Command): Write[] {
   }
 }
 
-function defineWrites({ host, runsPlain }: Site, view: CommandView, vm: string): Write[] {
+function defineWrites({ host, runsPlain }: Site, view: CommandView, vm: string, disks = {}): Write[] {
   const definition = `${vm} ${host.world.nowUs}`;
   const isNew = findManaged(view, vm) === undefined;
   // The actuator asks libvirt and the start guard about processes outside Quorate.
   if (isNew && runsPlain(vm)) return [];
-  const derived = { ...settingsOf(vm, host.world.storage), definition };
+  const derived = { ...settingsOf(vm, host.world.storage), ...disks, definition };
   const { vm: _vm, prio: _prio, wanted: _wanted, ...ofText } = derived;
   const facts = {
     vm,

@@ -6,6 +6,9 @@ export function vmNames(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `vm${index + 1}`);
 }
 
+/** What a writable disk on its host changes in a VM's record. */
+export const LOCAL_DISK = { storage: "local", gated: false } as const;
+
 /** The settings of a newly defined VM. */
 export function settingsOf(vm: string, storage: SharedStorage) {
   return {

@@ -99,6 +99,11 @@ export class VmKernel {
     return this.gates.get(vm)?.untilUs ?? null;
   }
 
+  /** Whether the VM's gate is open without an end. */
+  isEndless(vm: string): boolean {
+    return (this.gateEndUs(vm) ?? 0) > this.deps.localUs() + CENTURY_US / 2;
+  }
+
   /** Whether the VM's gate has been open since that time on the host's clock, and had a grace by then. */
   hasRunOnSince(vm: string, localUs: number): boolean {
     return (this.graceSinceUs.get(vm) ?? Infinity) < localUs;

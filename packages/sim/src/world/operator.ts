@@ -1,4 +1,5 @@
 import { compareConfigRefs, type NodeId, receivedCode } from "@quorate/contracts";
+import type { VmChecker } from "../checkers/vm-checker.ts";
 import { configOf, withNode } from "./config.ts";
 import type { Node } from "../host/node.ts";
 import type { Timeline } from "./timeline.ts";
@@ -12,6 +13,7 @@ const EVACUATION_POLL_US = 250_000;
 
 type OperatedWorld = Timeline & {
   readonly hosts: ReadonlyMap<NodeId, Node>;
+  readonly vmChecker: VmChecker | null;
   addHost(id: NodeId, text: string): Node;
 };
 
@@ -47,9 +49,10 @@ export class Operator {
     const evacuate = () => {
       if (!here()) return;
       const leftUs = Math.max(0, leaveUntilUs - world.nowUs);
-      const departure = host.actuator.leave(leftUs, { keepsLocal: keepsVms });
+      const departure = host.actuator.leave(leftUs, { keepsLocal: keepsVms, hostStaysUp: !powersOff });
       if (departure?.mayGo !== true && leftUs > 0) return world.after(EVACUATION_POLL_US, evacuate);
       world.countFault(departure?.mayGo === true ? "vm-host-emptied" : "vm-host-cut-short");
+      if (departure?.mayGo === true && powersOff) world.vmChecker?.notePoweroff(host);
       drain();
     };
     let drainedUs = 0;

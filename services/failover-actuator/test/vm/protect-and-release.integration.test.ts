@@ -109,10 +109,9 @@ it("undoes a release and protects the VM again, but not in a dry run", async () 
   expect(steps).toEqual(["undo 2", "protect 2"]);
 });
 
-it("learns from the master which host is away, and changes nothing then", async () => {
-  away = [8];
-  await expect(release(context(), RELEASE)).rejects.toThrow(/node 8 is away/i);
-  await expect(protect(context(), UNPROTECT)).rejects.toThrow(/node 8 is away/i);
+it("learns from the master that the VM's host is away, and releases nothing then", async () => {
+  away = [2];
+  await expect(release(context(), RELEASE)).rejects.toThrow(/Node 2 is away/);
   expect(steps).toEqual([]);
 });
 

@@ -1,4 +1,7 @@
-/** The step that `quorate upgrade` takes before it goes back to 1.1.0, which cannot encrypt replicated disks (ADR 110). */
+/**
+ * The step that `quorate upgrade` takes before it goes back to 1.1.0, which cannot encrypt replicated disks (ADR 110). The
+ * same request ends the marks of bound VMs (ADR 114).
+ */
 import { QuorateError } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import {
@@ -46,12 +49,14 @@ export async function endEncryption(
   const repeat = async () => {
     let left = await encrypting();
     if (left.length === 0) return;
-    progress("That version replicates disks in clear: going back to that first…");
+    progress(
+      "That version replicates disks in clear, and pauses local VMs without a quorum: going back to that first…",
+    );
     if (await poll(async () => (left = await encrypting()).length === 0, wait)) return;
     await withdraw();
     throw new QuorateError(
       "REQUEST_TIMEOUT",
-      `Replicated disks are still encrypted on ${left.join(", ")}, which that version could not keep up.`,
+      `Replicated disks are still encrypted on ${left.join(", ")}, or VMs there still need no quorum, which that version could not keep up.`,
       "See whether Quorate runs there and on the hosts of the other copies: quorate status. Then run the same command again.",
     );
   };

@@ -301,7 +301,7 @@ export function quorumWarningWithout(
   const first = away.length === 0 ? "" : ` First bring back node ${away.join(", node ")}.`;
   return (
     `Do not switch it off: without it ${remainingVotes} of ${totalVotes} votes are left and ${quorumVotes} are needed, so the ` +
-    `cluster address, the service and all VMs would stop.${first}`
+    `cluster address and the service would stop, and no VM could be started.${first}`
   );
 }
 

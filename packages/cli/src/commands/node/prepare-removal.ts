@@ -23,7 +23,7 @@ export async function prepareRemoval(
     harm === null ? [] : `  ${someNames(vms.map(({ vm }) => vm))} ${harm}.`,
   );
   if (harms.length > 0) {
-    const hint = `While all hosts are up, hand them back to libvirt with quorate vm release. ${OVERRIDE}`;
+    const hint = `Hand them back to libvirt with quorate vm release. ${OVERRIDE}`;
     throw new QuorateError("UNSAFE", ["Without Quorate on this host:", ...harms].join("\n"), hint);
   }
   const moved = lines.filter((line) => mustLeave(removal, line)).map(({ vm }) => vm);

@@ -42,11 +42,13 @@ export function harmOf(removal: Removal, line: RemovalLine): string | null {
     return line.followsTools === true && isLost ? "would disappear from libvirt" : null;
   }
   if (quorum === "ends" || (quorum === "none" && keeper === node))
-    return "would have no network or storage without a quorum";
+    return "would have no quorum, without which no VM is started or resumed";
   const canMigrate =
     !usesLocalDisk(line) &&
     line.hostNetworks === undefined &&
     line.move !== "restart" &&
     typeof line.noOtherHost !== "string";
-  return keeper === node && !canMigrate ? "cannot be live-migrated, and would be shut down" : null;
+  return keeper === node && !canMigrate
+    ? "cannot be live-migrated, and would not be started here again"
+    : null;
 }

@@ -37,7 +37,7 @@ import {
   VmStates,
   vmTable,
 } from "@quorate/queries";
-import { type HostNames, type NodeId, type ReceivedReason } from "@quorate/contracts";
+import { type HostNames, MARK_CAUSE_TEXTS, type NodeId, type ReceivedReason } from "@quorate/contracts";
 import { policiesText } from "@quorate/core-vm";
 import type { Bus } from "@quorate/runtime";
 import { deviceRows } from "./device-rows.ts";
@@ -88,6 +88,9 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
       ["memory", `${line.memoryMib} MiB`],
       ["vcpus", String(line.vcpus)],
       ["relocatable", relocatable(line)],
+      ...[line.runsWithoutQuorum ?? []]
+        .flat()
+        .map((cause): [string, string] => ["quorum", `not needed, because ${MARK_CAUSE_TEXTS[cause]}`]),
       ...(line.move === undefined ? [] : [["policy", policiesText({ move: line.move })] as [string, string]]),
       ...(line.relocateAfterMs === undefined
         ? []

@@ -212,7 +212,7 @@ export const VM_COMMANDS = {
    * until `mayGo` is true, and ten seconds without one cancel the stop. With `keepsLocal`, VMs that cannot be
    * migrated live keep running behind closed gates. With `stopsCluster`, all are shut down where they are. With
    * `canWait`, the caller would rather give the stop up than have a guest forced off. With `usesAllTime`, a guest may take
-   * all of `leftMs` to shut down.
+   * all of `leftMs` to shut down. With `hostStaysUp`, only Quorate stops, so bound VMs keep running.
    */
   "machine-leave": verb(() => ({
     request: z.object({
@@ -221,6 +221,7 @@ export const VM_COMMANDS = {
       stopsCluster: z.boolean().optional(),
       canWait: z.boolean().optional(),
       usesAllTime: z.boolean().optional(),
+      hostStaysUp: z.boolean().optional(),
     }),
     answer: answer({
       /** What is happening to each VM that is still on this host. */

@@ -1,5 +1,5 @@
 /** The conditions for a live migration that a VM can do without: rebalancing, failback and the return after a drain. */
-import { type MovePurpose, type NodeId, type VmRecord } from "@quorate/contracts";
+import { isLeftUnprotected, type MovePurpose, type NodeId, type VmRecord } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
 import { runsOnLocalDisk, runningSize } from "../../placement.ts";
 import { Layout, type Resident } from "../../planner/layout.ts";
@@ -64,7 +64,7 @@ export function whyStays(context: RelocatorContext, entry: OwnedEntry, record: V
   if ((record.snapshot ?? null) !== null) return "it writes to a snapshot";
   if (runsOnLocalDisk(record)) return "its disk is on its host only";
   if (staysOnNetwork(context, record)) return whyKeptByNetwork(context, record);
-  if (record.unprotected !== undefined) return "it is unprotected";
+  if (isLeftUnprotected(record)) return "it is unprotected";
   if (record.move === "restart") return "it is set to restart when it moves";
   const instance = instanceAt(context, owner, entry.vm);
   if (instance?.state === "paused") return "it is paused";

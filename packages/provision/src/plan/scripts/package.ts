@@ -27,10 +27,16 @@ const IS_IN_CLEAR = `! ip xfrm policy list 2>/dev/null | grep -q 'reqid ${IPSEC_
 /** Succeeds if an installation, which may still be going on, has dated the marker ahead. */
 const IS_HELD = `[ -n "$(find ${CLEAR_MARKER} -newermt now 2>/dev/null)" ]`;
 
-/** Asks the node to replicate in clear for a few minutes, and succeeds once its kernel does. It can be repeated. */
+/** 1.1.0 would take a mark with a cause for an operator's, and leave the VM unprotected (ADR 114). */
+const HAS_NO_OWN_MARK = `! grep -qs '"stage":"[a-z]*","cause":' /var/lib/quorate/machines/records.state`;
+
+/**
+ * Asks the node for a few minutes to replicate in clear and to end its own marks, and succeeds once it has. It can be
+ * repeated.
+ */
 export const CLEAR_REPLICATION_SCRIPT = shellScript([
   `[ ! -d /run/quorate ] || ${IS_HELD} || touch ${CLEAR_MARKER}`,
-  IS_IN_CLEAR,
+  `${IS_IN_CLEAR} && ${HAS_NO_OWN_MARK}`,
 ]);
 
 /** Withdraws that request, but not the request of an installation. */

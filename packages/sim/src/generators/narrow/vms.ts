@@ -267,8 +267,9 @@ export const narrowVms: readonly Generator[] = [
       gatherVms(round, node);
       if (kind === "nobody-hears") for (const other of others) round.crash(cutAt - 2, other, "actuator", 2.2);
       if (kind === "heir-does-not-hear") round.cut(cutAt - 2, node, "both", [nextMaster], 11);
-      // Otherwise the next master would learn of it from the cluster's records.
-      if (kind !== "protected-again") round.crash(cutAt - 2, master, "distributor", 4);
+      // The mark is then not committed. Otherwise the next master learns of it only from the cluster's records.
+      if (kind !== "protected-again" && round.random.chance(0.5))
+        round.crash(cutAt - 2, master, "distributor", 4);
       const unprotectAt = kind === "protected-again" ? 4 : cutAt - round.between(0, 1.6);
       protect(round, unprotectAt, false);
       if (kind === "protected-again") {

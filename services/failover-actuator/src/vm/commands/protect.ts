@@ -1,5 +1,6 @@
 /** Carries out `vm protect` and `vm unprotect`. */
 import {
+  isLeftUnprotected,
   isOutcomeUnknown,
   type Issuer,
   type NodeId,
@@ -51,7 +52,7 @@ export async function protect(
   const outcome = protectionOutcome(chosen, isWanted, new Map(failed.flatMap((each) => [...each])));
   return {
     ...answerOf({ effects: outcome, obstacles: [], outcome, notes: [] }),
-    machines: chosen.map((each) => ({ ...each, isDone: true })),
+    machines: chosen.map(({ vm, node }) => ({ vm, node, isDone: true })),
   };
 }
 
@@ -82,7 +83,7 @@ async function applyOnHost(
     );
     const why = isWanted
       ? `node ${node} could not write it down, or not renew its gates, within ${LIMIT_MS / 1000} s`
-      : "not every host has stored the change; each must be up and have a disk that takes writes";
+      : "a quorum has not stored the change; its hosts need disks that take writes, and the master this version";
     for (const vm of late) failures.set(vm, { why });
     return failures;
   } catch (error) {
@@ -105,9 +106,12 @@ async function awaitHost(
   let left = vms;
   const isDone = async () => {
     const { report } = await requestVms(bus, node, { vms });
-    const reached = isWanted
-      ? report?.records.filter(({ unprotected }) => unprotected === undefined)
-      : report?.copies.filter(({ unprotected }) => unprotected === true);
+    const endless = new Set(
+      report?.copies.flatMap(({ vm, unprotected }) => (unprotected === true ? vm : [])),
+    );
+    const reached = report?.records.filter((record) =>
+      isWanted ? !isLeftUnprotected(record) : isLeftUnprotected(record) && endless.has(record.vm),
+    );
     const done = new Set(reached?.map(({ vm }) => vm));
     left = vms.filter((vm) => !done.has(vm));
     return left.length === 0;

@@ -88,10 +88,9 @@ export class RecordStore {
   }
 
   /** The write is durable when it resolves. Throws QuorateError DISK_FULL. */
-  async writeRecords({ records, marks, arrivals, coversWatchdog }: VmInventory): Promise<void> {
+  async writeRecords({ records, arrivals, coversWatchdog }: VmInventory): Promise<void> {
     await writeReservedStateFile(join(this.#directory, "records.state"), {
       records,
-      ...(marks && { marks }),
       ...(arrivals && { arrivals }),
       ...(coversWatchdog === true && { coversWatchdog }),
     });

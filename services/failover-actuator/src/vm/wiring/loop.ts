@@ -17,6 +17,7 @@ import { OwnPauses } from "../pause-markers.ts";
 import { filesOfOthers } from "../storage/others-files.ts";
 import type { ReplicatedDisks } from "../replication/replicated-disks.ts";
 import { SettingsWatch } from "../settings.ts";
+import { isClearReplicationAsked } from "../upgrade/clear-replication.ts";
 import { UpgradeWatch } from "../upgrade/upgrade-watch.ts";
 import type { PortalWatch } from "../watchers/portal-watch.ts";
 import type { MemoryWatch } from "../watchers/memory-watch.ts";
@@ -71,7 +72,7 @@ export function createLoopParts(
       if (step.kind === "start-instance") later().offers.starts.onStart(outcome.kind !== "failed");
       return outcome;
     },
-    completeReport: reportCompleter(areRecordsLost, host, later),
+    completeReport: reportCompleter(areRecordsLost, context.runDir, host, later),
     publish: (message) => publishVmMessage(bus, message),
     masterFailed: (error) =>
       logger.error(
@@ -147,6 +148,7 @@ function createStepDeps(
 /** Returns a function that adds to the core's report what the other components know. */
 function reportCompleter(
   areRecordsLost: boolean,
+  runDir: string,
   { processors, blockers, storage }: HostParts,
   later: () => Later,
 ): (report: VmReport) => VmReport {
@@ -166,6 +168,7 @@ function reportCompleter(
       ...storage.reported(report),
       ...replicated.reported(),
       ...upgrade.reported(vmLoop.cluster),
+      ...(isClearReplicationAsked(runDir) && { goesBack: true }),
       offer: offers.own.offer.digest,
       firmware: firmware.revision,
       ...readableByAll(report, vmLoop.cluster),
