@@ -11,6 +11,9 @@ const POLL = { timeout: LIMIT_MS, interval: 500 };
 const IMAGES = "/var/lib/libvirt/images";
 const LOCAL = "büro";
 const OWN_USER = "<seclabel type='static'";
+const OVMF =
+  "<loader readonly='yes' type='pflash'>/usr/share/OVMF/OVMF_CODE_4M.fd</loader><nvram template='/usr/share/OVMF/OVMF_VARS_4M.fd'/>";
+const TPM = "<tpm model='tpm-crb'><backend type='emulator' version='2.0'/></tpm>";
 
 const fileDisk = (path: string) =>
   `<disk type='file'><driver name='qemu' type='qcow2'/><source file='${path}'/><target dev='vda' bus='virtio'/></disk>`;
@@ -67,8 +70,8 @@ describe.runIf(process.arch === "x64")("vm adopt in place", { timeout: 300_000 }
     );
   });
   afterAll(async () => {
-    await product.down();
     rmSync(shared, { recursive: true, force: true });
+    await product.down();
   });
 
   it("removes libvirt's definition if Quorate does not follow libvirt's tools", async () => {
@@ -79,6 +82,22 @@ describe.runIf(process.arch === "x64")("vm adopt in place", { timeout: 300_000 }
     await startByLibvirt("plain", emptyVm("plain", `${IMAGES}/plain.qcow2`));
     await adoptInPlace("plain");
     expect(await on(2, "virsh list --all --persistent --name")).toBe("");
+  });
+
+  it("leaves that definition for a VM with UEFI and a TPM, whose state outlasts its process", async () => {
+    await on(2, `qemu-img create -f qcow2 ${IMAGES}/sealed.qcow2 8M`);
+    const xml = emptyVm("sealed", `${IMAGES}/sealed.qcow2`)
+      .replace("</os>", `${OVMF}$&<features><acpi/></features>`)
+      .replace("</devices>", `${TPM}$&`);
+    await startByLibvirt("sealed", xml);
+    const pid = await pidOf("sealed");
+    expect(await on(2, "quorate vm adopt sealed --yes")).toContain("keeps its own definition");
+    const stored = () => said(4, "cat /var/lib/quorate/machines/firmware/*.state");
+    await expect.poll(stored, POLL).toMatch(/^(?=.*sealed_VARS)(?=.*permall)/s);
+    expect(await pidOf("sealed")).toBe(pid);
+    await on(4, "quorate vm forget sealed --force --yes");
+    expect(await on(2, "find /var/lib/libvirt/swtpm -name '*.permall'")).not.toBe("");
+    await on(2, "virsh undefine sealed --nvram");
   });
 
   it("takes a forgotten VM's name", async () => {
