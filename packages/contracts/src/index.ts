@@ -38,6 +38,7 @@ export * from "./vm/balancing.ts";
 export * from "./vm/copy-notes.ts";
 export * from "./vm/devices.ts";
 export * from "./vm/disk-doubts.ts";
+export * from "./vm/disk-move.ts";
 export * from "./vm/disks.ts";
 export * from "./vm/binding.ts";
 export * from "./vm/features.ts";

@@ -81,5 +81,9 @@ export const LeavingVmSchema = z.object({
   how: z.enum(["live", "after-backup", "restart", "stop", "paused"]),
   /** A sentence, or empty for `live`. */
   why: z.string(),
+  /** For a VM that only its local disks keep on the host: the hosts that have room for its memory, the best first. */
+  disksTo: z.array(NodeIdSchema).optional(),
+  /** Set in a plan in which the VM takes its disks along: their data. */
+  dataMib: z.int().min(0).optional(),
 });
 export type LeavingVm = z.infer<typeof LeavingVmSchema>;

@@ -237,3 +237,11 @@ export {
 export { objectionToToolStart, TOOL_START_WAIT_US } from "./agent/tool-starts.ts";
 export { type DiskFile, lowSpaceOf } from "./storage-space.ts";
 export { type HostUse, ownUseMib, nextHostUse } from "./host-use.ts";
+export { awaitsDisks } from "./agent/disk-moves.ts";
+export {
+  type DiskMoveRequest,
+  diskMoveRequest,
+  pathsToAsk,
+  planDiskMove,
+  refuseLackingTarget,
+} from "./commands/move-disks.ts";

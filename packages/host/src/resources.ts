@@ -60,3 +60,7 @@ export { DiskHolds } from "./disk-holds/disk-holds.ts";
 export { withoutAttachedDevices } from "./persistent/attached-devices.ts";
 
 export { GateMonitor, type MissingGate, type MonitoredState } from "./gate-monitor/gate-monitor.ts";
+
+// Moves with disks.
+export { DiskFiles } from "./disk-moves/disk-files.ts";
+export { localFilesOf, withMovedFiles } from "./disk-moves/moved-definitions.ts";

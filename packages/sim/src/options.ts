@@ -58,6 +58,7 @@ export type Invariant =
   | "INV-9"
   | "INV-10"
   | "INV-11"
+  | "INV-12"
   /** A guest is started without the writes since its snapshot. */
   | "LOST"
   | "LIVENESS"

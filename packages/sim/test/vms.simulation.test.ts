@@ -1,6 +1,7 @@
 import { seriesLength } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { boundVms } from "../src/generators/bound.ts";
+import { diskMoves } from "../src/generators/disk-moves.ts";
 import { fullDiskCases } from "../src/generators/full-disks.ts";
 import { leaseGrace } from "../src/generators/lease-grace.ts";
 import { migrations } from "../src/generators/migrations.ts";
@@ -70,6 +71,12 @@ describe("virtual machines in the simulated world", () => {
       expect(schedule.actions.length).toBeGreaterThan(5);
     },
   );
+
+  it.each(sampleOf(diskMoves, 1))("$name: $about", async ({ name }) => {
+    const { violations, faults } = await runSeed({ seed: 1, generator: name, nodes: 3 });
+    expect(violations).toEqual([]);
+    expect(faults["vm-moved-with-disks"]).toBeGreaterThan(0);
+  });
 
   const storageCases = [
     "nfs-return",

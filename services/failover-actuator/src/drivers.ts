@@ -27,6 +27,7 @@ import type {
 } from "@quorate/host";
 import type {
   DaemonTest,
+  DiskFiles,
   DiskHolds,
   DiskPresence,
   FirmwareDisk,
@@ -52,6 +53,7 @@ export interface VmDrivers {
   startGuard(): StartGuard;
   qemuImgWrapper(): QemuImgWrapper;
   diskPresence(): DiskPresence;
+  diskFiles(): DiskFiles;
   powerDevice(config: PowerDeviceConfig): PowerDevice;
   storageProbe(): StorageProbe;
   /** By the name of the kind of storage. The caller adds the driver for replicated disks, which needs the cluster. */

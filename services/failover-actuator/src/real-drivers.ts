@@ -27,6 +27,7 @@ import {
 } from "@quorate/host";
 import {
   createDaemonTest,
+  DiskFiles,
   DiskHolds,
   DiskPresence,
   FirmwareDisk,
@@ -83,6 +84,7 @@ export function createRealDrivers(
       daemonTest: ({ hypervisor }) => createDaemonTest(context, hypervisor),
       startGuard: () => new StartGuard(context, options),
       qemuImgWrapper: () => new QemuImgWrapper(context, options),
+      diskFiles: () => new DiskFiles(context),
       diskPresence: () => new DiskPresence(context),
       storageProbe: () => createRealStorageProbe(context),
       storage: (cluster) => createStorageDrivers({ host: context, ...cluster }),

@@ -26,6 +26,7 @@ import {
   FakeTables,
 } from "@quorate/host/fakes";
 import {
+  DiskFiles,
   DiskHolds,
   DiskPresence,
   FirmwareDisk,
@@ -102,6 +103,7 @@ export class FakeHost {
         watchdog: () => createFakeWatchdog(new FakeWatchdogDevice()),
         firmwareDisk: () => new FirmwareDisk({ nowUs: monotonicUs }, "/nonexistent"),
         qemuImgWrapper: () => new QemuImgWrapper(context, { runDir: "/run", root: this.#root }),
+        diskFiles: () => new DiskFiles(context),
         diskPresence: () => new DiskPresence(context),
         daemonTest: () => async () => ({ outcome: "runs", failures: {} }) as const,
         startGuard: () => new StartGuard(context, { stateDir: "/state", runDir: "/run", root: this.#root }),

@@ -25,6 +25,7 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   "vm unprotect web1": "Let web1 run on even if its host loses the quorum",
   "vm protect --all": "Give all unprotected VMs their failover back",
   "vm move web1 h2": "Move web1 to the host h2",
+  "vm move db1 h2 --with-disks": "Move db1 and its local disks to h2",
   "vm cancel web1": "Give up a live migration that takes too long",
   "vm policy web1 --after db1": "Start web1 only when db1 is ready",
   "vm replicate web1 --to h2": "Keep a copy of the disks of web1 on the host h2",

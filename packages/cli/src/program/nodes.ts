@@ -26,13 +26,18 @@ export function addNodes(program: Command, output: NamingOutput, setAction: SetA
     .description("move the master role and all VMs off a node for maintenance, and wait until it is empty")
     .argument("<node>", "id, name or address")
     .requiredOption("--for <time>", "30m, 2h or 7d; then the drain ends automatically", "1d")
-    .option("--no-wait", "do not wait for the VMs");
+    .option("--leave-local", "copy no disks: leave VMs with local disks where they are")
+    .option("--no-wait", "do not wait for the VMs; implies --leave-local");
   setAction(drained, (options) => {
-    const { for: time, wait } = drained.opts<{ for: string; wait: boolean }>();
+    const {
+      for: time,
+      wait,
+      leaveLocal = false,
+    } = drained.opts<{ for: string; wait: boolean; leaveLocal?: boolean }>();
     const progress = (text: string) => {
       if (options.json !== true) output.write(text);
     };
-    return drain(options, drained.args[0] ?? "", parseDuration(time), { wait, progress });
+    return drain(options, drained.args[0] ?? "", parseDuration(time), { wait, leaveLocal, progress });
   });
   const undrained = withNodeOptions(node.command("undrain"), "act")
     .description("end a node's maintenance: it gets VMs again")

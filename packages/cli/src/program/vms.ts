@@ -154,6 +154,11 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
     .argument("<name>")
     .argument("<node>", "id, name or address")
     .option(
+      "--with-disks [directory]",
+      "take its local disks along, to the same paths or into this directory",
+    )
+    .option("--dry-run", "show what would be done, and change nothing")
+    .option(
       "--bandwidth <MiB/s>",
       "limit for this live migration; 0 for none (default: migration_bandwidth)",
       wholeNumber(0, MIGRATION_BANDWIDTH_MAXIMUM),

@@ -145,7 +145,8 @@ function argumentsOf(action: Action): string[] {
     case "master.move":
       return ["master", "move", String(action.node)];
     case "node.drain":
-      return ["node", "drain", String(action.node), "--for", action.for];
+      // Its preview shows no copy of disks, which could also take hours.
+      return ["node", "drain", String(action.node), "--for", action.for, "--leave-local"];
     case "node.undrain":
       return ["node", "undrain", String(action.node)];
     case "node.confirm-off":

@@ -9,6 +9,7 @@ import { ReceivedCodeSchema } from "./reason.ts";
 import { TermSchema } from "./voter-state.ts";
 import { NodeIdSchema } from "../cluster-config.ts";
 import { MoveMarkSchema } from "../vm/balancing.ts";
+import { DiskMoveSchema } from "../vm/disk-move.ts";
 import { UnmanagedDisksSchema } from "../vm/disks.ts";
 import { GuestHealthSchema } from "../vm/health.ts";
 import { HostGraceSchema } from "../vm/lease-grace.ts";
@@ -166,6 +167,8 @@ export const VmReportSchema = z.object({
   recordsLost: z.boolean().optional(),
   /** Nothing is left of these VMs under the placement in their record, but the disk does not take that release (ADR 108). */
   unsavedReleases: z.array(VmIdSchema).optional(),
+  /** The VMs for which this host has, or may have, the files of a move with disks. */
+  diskArrivals: z.array(VmIdSchema).optional(),
   failures: z.array(InstanceFailureSchema),
   /** The forced stops of the last minute. */
   forcedOff: z.array(ForcedStopSchema).optional(),
@@ -291,6 +294,8 @@ export const VmOrderSchema = z.discriminatedUnion("kind", [
     vm: VmIdSchema,
     owner: NodeIdSchema.nullable(),
     forget: z.boolean(),
+    /** It is committed that the VM's disks have left the host in the move to this placement, so it deletes its images. */
+    disksLeftTo: PlacementNameSchema.optional(),
   }),
   /**
    * The host prepares a paused, gated target for a live migration under this placement. It owns the VM only after a
@@ -302,6 +307,7 @@ export const VmOrderSchema = z.discriminatedUnion("kind", [
     placement: PlacementNameSchema,
     from: NodeIdSchema,
     record: VmRecordSchema,
+    disks: DiskMoveSchema.optional(),
   }),
   /** The host owns the VM, and must migrate it live. If that fails, it remains the owner. */
   z.object({
@@ -314,6 +320,7 @@ export const VmOrderSchema = z.discriminatedUnion("kind", [
     placement: PlacementNameSchema,
     to: NodeIdSchema,
     target: PlacementNameSchema,
+    disks: DiskMoveSchema.optional(),
   }),
 ]);
 export type VmOrder = z.infer<typeof VmOrderSchema>;

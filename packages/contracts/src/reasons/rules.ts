@@ -11,6 +11,7 @@ import { MEMBERSHIP_DECISIONS } from "./membership.ts";
 import { JOURNAL_DECISIONS, SHARED_DECISIONS, SUPERVISOR_DECISIONS } from "./node.ts";
 import { QUORUM_DECISIONS } from "./quorum.ts";
 import { GUEST_DECISIONS } from "./guests.ts";
+import { DISK_MOVE_DECISIONS } from "./disk-moves.ts";
 import { LIBVIRT_TOOL_DECISIONS } from "./libvirt-tools.ts";
 import { REPLICATION_DECISIONS } from "./replication.ts";
 import { STATUS_FINDINGS } from "./status.ts";
@@ -35,6 +36,7 @@ export type ReasonCode =
   | keyof typeof REPLICATION_DECISIONS
   | keyof typeof GUEST_DECISIONS
   | keyof typeof LIBVIRT_TOOL_DECISIONS
+  | keyof typeof DISK_MOVE_DECISIONS
   | keyof typeof CONFIG_DECISIONS
   | keyof typeof SUPERVISOR_DECISIONS
   | keyof typeof JOURNAL_DECISIONS
@@ -51,6 +53,7 @@ export const DECISION_RULES: Readonly<Record<string, DecisionTable>> = {
     ...MARK_DECISIONS,
     ...GUEST_DECISIONS,
     ...LIBVIRT_TOOL_DECISIONS,
+    ...DISK_MOVE_DECISIONS,
     ...REPLICATION_DECISIONS,
   },
   "config-distributor": CONFIG_DECISIONS,

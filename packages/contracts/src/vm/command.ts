@@ -2,6 +2,7 @@
 import { z } from "zod";
 import { NodeIdSchema } from "../cluster-config.ts";
 import { MovePurposeSchema } from "./balancing.ts";
+import { AbsolutePathSchema } from "./disk-move.ts";
 import { MigrationBandwidthSchema } from "./migration.ts";
 import { PlacementNameSchema, VmIdSchema, VmMoveSchema } from "./record.ts";
 import { VmRulesSchema } from "./rules.ts";
@@ -61,6 +62,8 @@ export const VmCommandSchema = z.discriminatedUnion("kind", [
     force,
     bandwidthMibPerS: MigrationBandwidthSchema.optional(),
     purpose: MovePurposeSchema.optional(),
+    /** The local disks go along, into `directory` or else to the paths that they have now. */
+    withDisks: z.object({ directory: AbsolutePathSchema.optional() }).optional(),
   }),
 ]);
 export type VmCommand = z.infer<typeof VmCommandSchema>;

@@ -18,6 +18,14 @@ export const MigrationProgressSchema = z.object({
   sentMibPerS: count,
   dirtyMibPerS: count.describe("How fast the guest changes its memory; 0 until the first round has ended."),
   throttlePercent: count.describe("By how much QEMU slows the guest down so that the migration can end."),
+  disks: z
+    .object({
+      totalMib: count.describe("Their data when the move was planned."),
+      sentMib: count.describe("What was sent of them, including what the guest has written since."),
+      differingMib: count.describe("What the target still lacks of their whole size, holes included."),
+    })
+    .optional()
+    .describe("The local disks that go along. They are sent first, while `round` is 0."),
 });
 export type MigrationProgress = z.infer<typeof MigrationProgressSchema>;
 

@@ -4,6 +4,7 @@ import { TermSchema } from "../messages/voter-state.ts";
 import { NodeIdSchema } from "../cluster-config.ts";
 import { MoveMarkSchema } from "./balancing.ts";
 import { DiskDoubtsSchema } from "./disk-doubts.ts";
+import { DiskMoveSchema } from "./disk-move.ts";
 
 /** An ASCII letter or digit, or any visible character beyond ASCII. None of these means anything to a shell, XML or virsh. */
 const LETTER = String.raw`[A-Za-z0-9]|[^\p{ASCII}\p{C}\p{Z}]`;
@@ -120,6 +121,11 @@ export const VmRecordSchema = z.object({
    * do not displace the lowest images, which a file in git names.
    */
   formerImages: z.object({ bases: z.array(z.string()), overlays: z.array(z.string()) }).optional(),
+  /**
+   * For each host that the VM's local disks have left, the placement to which they last went. Once this is committed, that
+   * host deletes its images (ADR 117). 1.1.0 drops the field.
+   */
+  disksLeft: z.array(z.object({ node: NodeIdSchema, to: PlacementNameSchema })).optional(),
   /** Whether the VM is moved by live migration or by a restart. */
   move: VmMoveSchema.optional(),
   /** The preferred host for the VM's first start, or for one by a libvirt tool. The host that starts the VM removes this field. */
@@ -254,6 +260,8 @@ export const VmRecordSchema = z.object({
       to: PlacementNameSchema.nullable(),
       ranWith: z.string().optional(),
       removed: z.array(z.string()).optional(),
+      /** The local disks went along, from the writer's host to node `to`. It is removed when the old images are. */
+      disks: z.object({ from: NodeIdSchema, to: NodeIdSchema, move: DiskMoveSchema }).optional(),
     })
     .nullable(),
 });

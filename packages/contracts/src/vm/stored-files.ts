@@ -1,12 +1,24 @@
 /** The files in which the failover-actuator keeps its state about VMs. */
 import { z } from "zod";
 import { NodeIdSchema, WatchdogConfigSchema } from "../cluster-config.ts";
+import { DiskMoveSchema } from "./disk-move.ts";
 import { PlacementNameSchema, VmIdSchema, VmRecordSchema } from "./record.ts";
+
+/** The files that this host creates as the target of a move with disks. Unless they are kept, they are deleted again. */
+const DiskArrivalSchema = z.object({
+  vm: VmIdSchema,
+  placement: PlacementNameSchema,
+  paths: z.array(z.string()),
+  /** This host has claimed the VM, so the files are its disks. */
+  isKept: z.boolean(),
+});
+export type DiskArrival = z.infer<typeof DiskArrivalSchema>;
 
 const VmInventorySchema = z.object({
   records: z.array(VmRecordSchema),
   /** The targets of live migrations that have no record yet. */
   arrivals: z.array(z.object({ vm: VmIdSchema, placement: PlacementNameSchema })).optional(),
+  diskArrivals: z.array(DiskArrivalSchema).optional(),
   /** Every VM that relies on the armed watchdog has a record in this file. */
   coversWatchdog: z.boolean().optional(),
 });
@@ -40,5 +52,6 @@ export const MigrationNoteSchema = z.object({
   to: NodeIdSchema,
   target: PlacementNameSchema,
   destination: z.object({ address: z.string(), port: z.int() }),
+  disks: DiskMoveSchema.optional(),
 });
 export type MigrationNote = z.infer<typeof MigrationNoteSchema>;

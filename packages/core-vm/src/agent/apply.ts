@@ -4,6 +4,7 @@ import { samePlacement } from "../placement.ts";
 import { takeBackup } from "./backups.ts";
 import { killKey, takeKilled } from "./blocked.ts";
 import { endDoubts, noteDoubts } from "./disk-doubts.ts";
+import { takeCleanUp } from "./disk-moves.ts";
 import { applyClose, applyGatesSeen, applyRenewed } from "./gate-outcomes.ts";
 import { notePauseEnd, takeClock } from "./guest-clock.ts";
 import { noteBoot, takeProbe } from "./guest-health.ts";
@@ -98,6 +99,9 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "reboot-in-place":
       factsFor(context.state, step.vm).rebootsInPlace = step.placement;
       return;
+    case "settle-arrival":
+    case "delete-images":
+      return takeCleanUp(context, step);
     case "fence-storage":
       return takeFenced(context, operation);
     case "adopt-watchdog":
@@ -113,6 +117,7 @@ function applyDone(context: VmContext, operation: VmOperation): void {
       return applyClose(context, operation, step.vms);
     case "save-records":
       context.state.savedArrivals = step.arrivals ?? [];
+      context.state.savedDiskArrivals = step.diskArrivals ?? [];
       context.state.savedRecords = [...step.records];
       for (const facts of Object.values(context.state.vms)) facts.saved = null;
       for (const record of step.records) (context.state.vms[record.vm] as VmFacts).saved = record;
@@ -204,6 +209,8 @@ function applyFailed(context: VmContext, operation: VmOperation, error: StepErro
     case "renew-gates":
     case "shut-gates":
     case "save-records":
+    case "settle-arrival":
+    case "delete-images":
     case "join-storage":
     case "probe-guest":
     case "check-backup":

@@ -1,5 +1,7 @@
 /** What a host knows about one managed VM, and the questions that need nothing else. */
 import type {
+  DiskArrival,
+  DiskMove,
   FullDisk,
   InstanceCondition,
   InstanceFailure,
@@ -104,6 +106,9 @@ export interface VmFacts {
    */
   migrationTried: PlacementName | null;
   receiveTried: PlacementName | null;
+  /** The disks that go along with the outgoing migration that was tried last, and its target. */
+  sentDisks?: { to: NodeId; move: DiskMove } | undefined;
+  diskArrival?: DiskArrival | undefined;
   /** The outgoing live migration in progress. `cancelled` says why this host is cancelling it. */
   migration: {
     to: NodeId;

@@ -42,6 +42,7 @@ function hasTraceOfRun(facts: VmFacts): boolean {
     migration ??
     failure ??
     facts.toolStart ??
+    facts.diskArrival ??
     health ??
     backup ??
     clockLagUs;

@@ -22,6 +22,7 @@ export function takeInherited(
   if (record.released !== null && (result !== "completed" || !samePlacement(record.released.to, target)))
     return seen;
   facts.migrationTried = target;
+  facts.sentDisks = migration.disks && { to: migration.to, move: migration.disks };
   if (result === "running") {
     if (isNew) beginMigration(context, facts, migration);
     // The domain is gone a moment before the result is known.

@@ -20,6 +20,16 @@ import {
 import { arrivalsOf } from "./arrivals.ts";
 import { waitsForBackup, watchBackup } from "./backups.ts";
 import { markOfClaim } from "./disk-doubts.ts";
+import {
+  diskArrivalsOf,
+  lacksArrivedDisks,
+  noteDiskArrival,
+  objectionToSend,
+  planDiskCleanUp,
+  withArrivedDisks,
+  keepArrivedDisks,
+  noteLostArrival,
+} from "./disk-moves.ts";
 import { isClaimed } from "./gates.ts";
 import { planClock } from "./guest-clock.ts";
 import { forgetForcedStops, orderIfForced, planStop, reviewStop, withdrawStop } from "./guest-stop.ts";
@@ -71,6 +81,7 @@ export function planInstances(context: VmContext): void {
     const hasNone = facts.instance === null && !mayRunUnplaced(state, facts.vm);
     if (hasNone && facts.wasFoundOpen && discardLeftovers(context, facts)) facts.wasFoundOpen = false;
     releaseWhatIsOver(context, facts);
+    planDiskCleanUp(context, facts);
     withdrawToolStart(context, facts);
     noteUnsavedRelease(context, facts);
   }
@@ -159,9 +170,11 @@ function planRun(
   if (!samePlacement(facts.confirmed, order.placement)) return;
   const { instance } = facts;
   if (!current) {
-    const record = claimOf(facts, order.record, order.placement);
+    if (lacksArrivedDisks(context, facts, order)) return;
+    const record = claimOf(facts, withArrivedDisks(context, order.record), order.placement);
     const guard = guardOf(context, record, record.started?.gated ?? record.gated);
     if (guard === "awaited") return;
+    keepArrivedDisks(facts, order.placement);
     if (guard === "missing") {
       refuse(context, facts, record);
       return noteUnguarded(context, facts, record, record.placement);
@@ -304,8 +317,9 @@ function endUnguarded(context: VmContext, facts: VmFacts): void {
 function planIncoming(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "incoming" }): void {
   // Writes that an older instance left in its connections must not pass when the storage gate opens for the target.
   if (needsReset(facts)) return resetStorage(context, facts);
-  if (facts.instance !== null || samePlacement(facts.receiveTried, order.placement)) return;
+  if (facts.instance !== null) return;
   const { record, from, placement } = order;
+  if (samePlacement(facts.receiveTried, placement)) return noteLostArrival(facts, order);
   if (isNameTaken(context.state, facts.vm)) {
     facts.receiveTried = placement;
     return noteNameTaken(facts, placement);
@@ -318,8 +332,10 @@ function planIncoming(context: VmContext, facts: VmFacts, order: VmOrder & { kin
     return noteUnguarded(context, facts, record, placement);
   }
   if (!facts.open.storage || !isJoined(context.state, facts)) return;
-  if (!orderStep(context, instanceKey(facts.vm), { kind: "receive-instance", vm: facts.vm, record, from }))
-    return;
+  if (!noteDiskArrival(context, facts, order)) return;
+  const disks = order.disks && { disks: { placement, move: order.disks } };
+  const step = { kind: "receive-instance" as const, vm: facts.vm, record, from, ...disks };
+  if (!orderStep(context, instanceKey(facts.vm), step)) return;
   facts.receiveTried = placement;
   facts.instance = { state: "incoming", placement, sinceUs: context.nowUs };
 }
@@ -336,10 +352,17 @@ function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind
   // The cancellation of the last migration would abort this one.
   if (context.state.operations[cancelKey(facts.vm)] !== undefined) return;
   if (waitsForBackup(context, facts, order)) return;
-  const { vm, placement, to, target, bandwidthMibPerS } = order;
-  const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
-  if (!orderStep(context, instanceKey(vm), { kind: "migrate-instance", vm, placement, to, target, ...limit }))
+  const { vm, placement, to, target, bandwidthMibPerS, disks } = order;
+  const objection = objectionToSend(context, facts, disks);
+  if (objection !== null) {
+    facts.migrationTried = target;
+    facts.failure = { vm, placement, move: target, ...objection };
     return;
+  }
+  const how = { ...(bandwidthMibPerS !== undefined && { bandwidthMibPerS }), ...(disks && { disks }) };
+  if (!orderStep(context, instanceKey(vm), { kind: "migrate-instance", vm, placement, to, target, ...how }))
+    return;
+  facts.sentDisks = disks && { to, move: disks };
   beginMigration(context, facts, order);
   facts.migrationTried = order.target;
   facts.instance = { ...facts.instance, state: "migrating", held: false, sinceUs: context.nowUs };
@@ -349,16 +372,19 @@ function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind
 
 function saveRecords(context: VmContext): void {
   const { vms, savedArrivals } = context.state;
-  const arrivals = arrivalsOf(context.state);
+  const [arrivals, diskArrivals] = [arrivalsOf(context.state), diskArrivalsOf(context.state)];
   const differs = (left: unknown, right: unknown) =>
     left !== right && JSON.stringify(left) !== JSON.stringify(right);
-  const isDirty = activeVms(context.state).some(({ saved, record }) => differs(saved, record));
+  const isDirty =
+    differs(diskArrivals, context.state.savedDiskArrivals) ||
+    activeVms(context.state).some(({ saved, record }) => differs(saved, record));
   if (!isDirty && !differs(arrivals, savedArrivals)) return;
   const records = sortedValues(vms).flatMap(({ record }) => record ?? []);
   orderStep(context, "records", {
     kind: "save-records",
     records,
     ...(arrivals.length > 0 && { arrivals }),
+    ...(diskArrivals.length > 0 && { diskArrivals }),
     ...(context.state.coversWatchdog && { coversWatchdog: true }),
   });
 }

@@ -8,6 +8,8 @@ const STALL_ROUNDS = 4;
  */
 const STALL_US = 20_000_000;
 const IDLE_US = 60_000_000;
+/** The target flushes the disks before the memory is sent, which takes minutes if its page cache is large. */
+const DISKS_STALL_US = 600_000_000;
 /** A round counts as smaller only by this factor, because the samples are a second apart and rounds vary by themselves. */
 const SMALLER = 0.9;
 
@@ -25,6 +27,8 @@ export interface ProgressHistory {
   readonly leastRemainderMib: number | null;
   /** When a round was last smaller than all before it, the remainder fell, or the throttle rose. */
   readonly improved: { readonly atUs: number; readonly round: number };
+  /** The least that the target has lacked of the disks, and how long they took. */
+  readonly disks?: { readonly leastMib: number; readonly tookMs: number };
 }
 
 export function beginHistory(nowUs: number, memoryMib: number): ProgressHistory {
@@ -45,6 +49,7 @@ export function addSample(
   sample: MigrationProgress,
   nowUs: number,
 ): ProgressHistory {
+  if (sample.round === 0) return addDiskSample(history, sample, nowUs);
   const { latest, roundStart, smallestRoundMib } = history;
   // Pages of zeros take almost no bytes, so only the remainder shows that they are being sent.
   const isActive = sample.sentMib !== latest?.sentMib || sample.remainingMib !== latest.remainingMib;
@@ -66,6 +71,18 @@ export function addSample(
     roundStart: isNewRound ? sample : roundStart,
     smallestRoundMib: isSmaller ? roundMib : smallestRoundMib,
     improved: isImproved ? { atUs: nowUs, round: sample.round } : history.improved,
+  };
+}
+
+/** Bytes on their way show no progress, because the guest may write as fast as they are sent. */
+function addDiskSample(history: ProgressHistory, sample: MigrationProgress, nowUs: number): ProgressHistory {
+  const [before, differingMib] = [history.disks?.leastMib ?? Infinity, sample.disks?.differingMib ?? 0];
+  const disks = { leastMib: Math.min(before, differingMib), tookMs: sample.elapsedMs };
+  return {
+    ...history,
+    latest: sample,
+    disks,
+    activeAtUs: differingMib < before ? nowUs : history.activeAtUs,
   };
 }
 
@@ -91,11 +108,16 @@ function noteRemainder(history: ProgressHistory, { remainingMib, sentMib }: Migr
 /** Returns when and why the migration is to be cancelled unless a later sample shows progress. */
 export function stallOf(history: ProgressHistory): { atUs: number; why: string } {
   const { latest, activeAtUs, improved } = history;
+  if (latest?.round === 0) {
+    const why = `the copy of its disks came no closer to its end for ${DISKS_STALL_US / 60_000_000} min`;
+    return { atUs: activeAtUs + DISKS_STALL_US, why };
+  }
   const idleUs = latest === null ? history.startLimitUs : IDLE_US;
   if (latest === null || latest.round < improved.round + STALL_ROUNDS)
     return { atUs: activeAtUs + idleUs, why: `no memory was sent for ${idleUs / 1_000_000} s` };
   const { round, sentMib, elapsedMs, throttlePercent } = latest;
-  const sentMibPerS = Math.max(1, Math.round((1000 * sentMib) / Math.max(1, elapsedMs)));
+  const memoryMs = elapsedMs - (history.disks?.tookMs ?? 0);
+  const sentMibPerS = Math.max(1, Math.round((1000 * sentMib) / Math.max(1, memoryMs)));
   const throttled = throttlePercent === 0 ? "" : `, even when it is slowed down by ${throttlePercent} %`;
   return {
     atUs: improved.atUs + STALL_US,

@@ -9,6 +9,7 @@ import {
   type VmId,
   type VmOrder,
 } from "@quorate/contracts";
+import { objectionToSend } from "./disk-moves.ts";
 import type { VmOperation } from "./operations.ts";
 import type { VmFacts } from "./facts.ts";
 import type { VmContext, VmHostState } from "./state.ts";
@@ -40,7 +41,10 @@ export function takeProgress({ state, nowUs }: VmContext, vm: VmId, sample: Migr
 export function giveUpStalled(context: VmContext, facts: VmFacts): void {
   const { vm, migration } = facts;
   if (migration === null) return;
-  if (migration.cancelled === null) {
+  const objection = facts.sentDisks && objectionToSend(context, facts, facts.sentDisks.move);
+  if (migration.cancelled === null && objection != null)
+    facts.migration = { ...migration, cancelled: objection };
+  else if (migration.cancelled === null) {
     const { atUs, why } = stallOf(migration.history);
     if (waitsUntil(context, atUs)) return;
     const hint = stallHint(vm, migration.history);
@@ -52,6 +56,8 @@ export function giveUpStalled(context: VmContext, facts: VmFacts): void {
 }
 
 export function stallHint(vm: VmId, { latest }: ProgressHistory): string {
+  if (latest?.round === 0)
+    return "Check the network between the hosts, raise the limit (migration_bandwidth, or --bandwidth of quorate vm move), or try again when the guest writes less.";
   // The target's QEMU opens the disks before any memory is sent, and waits for their server without a timeout.
   if ((latest?.sentMib ?? 0) === 0)
     return "The target may be waiting for the VM's storage: qemu-nbd serves only one client unless it runs with --shared=0 --persistent (nbd.md in the manual). Otherwise check that TCP ports 49152 to 49215 are open between the hosts.";

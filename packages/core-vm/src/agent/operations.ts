@@ -1,6 +1,8 @@
 /** The operations that the core orders from its shell, and their outcomes. */
 import type {
+  DiskArrival,
   DiskDoubt,
+  DiskMove,
   FullDisk,
   InstanceCondition,
   InstanceReport,
@@ -42,6 +44,8 @@ interface OutgoingMigration {
   placement: PlacementName;
   to: NodeId;
   target: PlacementName;
+  /** The local disks that go along. On success the target's files are durable, and have every write of the guest. */
+  disks?: DiskMove | undefined;
 }
 
 /** A migration that an earlier incarnation began. `completed` promises what a successful `migrate-instance` does. */
@@ -93,8 +97,18 @@ export type VmStep =
   | { kind: "destroy-instance"; vm: VmId; reason: Reason; isGone?: true; hasMoved?: true }
   /** Asks the guest once to shut down. It may complete long before the guest has, and succeeds if there is no instance. */
   | { kind: "shutdown-instance"; vm: VmId }
-  /** Completes when a paused target is waiting for the migration. */
-  | { kind: "receive-instance"; vm: VmId; record: VmRecord; from: NodeId }
+  /** Completes when a paused target is waiting for the migration. It creates the files for `disks`, and replaces none. */
+  | {
+      kind: "receive-instance";
+      vm: VmId;
+      record: VmRecord;
+      from: NodeId;
+      disks?: { placement: PlacementName; move: DiskMove };
+    }
+  /** Ends a move with disks on its target. Unless they are kept, it deletes those of the files that the move has created. */
+  | ({ kind: "settle-arrival" } & DiskArrival)
+  /** Deletes the top images that the VM has left here, unless other files have taken their place. */
+  | { kind: "delete-images"; vm: VmId; images: DiskMove["images"] }
   /**
    * On success the target is complete, and the source can never run or write again, although its process may still be
    * exiting. On failure the source keeps running.

@@ -62,6 +62,7 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
     copies: [...instances, ...unmanagedReports(state)].sort((left, right) => (left.vm < right.vm ? -1 : 1)),
     records: state.savedRecords,
     ...(unsavedReleases.length > 0 && { unsavedReleases }),
+    ...(state.savedDiskArrivals.length > 0 && { diskArrivals: state.savedDiskArrivals.map(({ vm }) => vm) }),
     failures: all.map(({ failure }) => failure).filter((failure) => failure !== null),
     memoryMib: state.config.memoryMib,
     vcpus: state.config.vcpus,

@@ -125,8 +125,10 @@ export function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
   const ranWith = record.started?.arrivedWith ?? runningDefinition(record);
   const removed = record.started?.removed;
   const isChanged = facts.movedTo !== null && ranWith !== record.definition;
+  const sent = facts.movedTo === null ? undefined : facts.sentDisks;
   const released = {
     to: facts.movedTo,
+    ...(sent && { disks: { from: context.state.config.node, ...sent } }),
     ...(isChanged ? { ranWith, ...(removed && { removed }) } : {}),
   };
   facts.record = {

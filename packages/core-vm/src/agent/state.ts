@@ -1,5 +1,6 @@
 import { LONGEST_VM_LEASE_US } from "@quorate/contracts";
 import type {
+  DiskArrival,
   ForcedStop,
   HostGrace,
   InstanceReport,
@@ -137,6 +138,7 @@ export interface VmHostState extends StepLedger<VmStep> {
   /** When a master last said that the stop of another host takes the quorum away. */
   departureAtUs?: number;
   savedArrivals: NonNullable<VmInventory["arrivals"]>;
+  savedDiskArrivals: readonly DiskArrival[];
   instancesSeenAtUs: number | null;
   gatesSeen: boolean;
   tablesCheckedAtUs?: number;
@@ -198,7 +200,7 @@ export type VmHostEffect =
  */
 export function createVmHostState(
   config: VmHostConfig,
-  { records, arrivals = [], coversWatchdog = false }: Readonly<VmInventory>,
+  { records, arrivals = [], diskArrivals = [], coversWatchdog = false }: Readonly<VmInventory>,
   incarnation: number,
   nowUs: number,
 ): VmHostState {
@@ -218,6 +220,7 @@ export function createVmHostState(
     savedRecords: records.toSorted((left, right) => (left.vm < right.vm ? -1 : 1)),
     unmanagedDomains: {},
     savedArrivals: arrivals,
+    savedDiskArrivals: diskArrivals,
     instancesSeenAtUs: null,
     gatesSeen: false,
     instancesStale: false,
@@ -245,6 +248,12 @@ export function createVmHostState(
   }
   for (const { vm, placement } of arrivals)
     factsFor(state, vm).instance = { state: "incoming", placement, sinceUs: nowUs };
+  for (const diskArrival of diskArrivals) {
+    const { vm, placement } = diskArrival;
+    // An earlier instance may still write to these files, so they are never prepared a second time.
+    const facts = Object.assign(factsFor(state, vm), { diskArrival });
+    facts.receiveTried = placement;
+  }
   return state;
 }
 

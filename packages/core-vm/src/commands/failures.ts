@@ -45,12 +45,17 @@ export function unmovedVm({ vm, node }: Followed, outcome: "failed" | "did not s
 }
 
 /** Throws QuorateError if the move that was to be cancelled has completed. */
-export function refuseLateCancel({ vm, node }: Followed, from: NodeId, to: NodeId): void {
+export function refuseLateCancel(
+  { vm, node }: Followed,
+  from: NodeId,
+  to: NodeId,
+  hasLocalDisk = false,
+): void {
   if (node !== to || to === from) return;
   throw new QuorateError(
     "MACHINE_BUSY",
     `It was too late: ${vm} has arrived on node ${to}.`,
-    `To move it back: quorate vm move ${quotedForShell(vm)} ${from}`,
+    `To move it back: quorate vm move ${quotedForShell(vm)} ${from}${hasLocalDisk ? " --with-disks" : ""}`,
   );
 }
 

@@ -82,14 +82,14 @@ export function refuseMoveOrder(
 ): void {
   const state = master.stateOf(vm);
   if (state === undefined) throw unknownVm(vm);
-  if (state.name === "migrating")
-    throw new QuorateError(
-      "MACHINE_BUSY",
-      `${vm} is being moved to node ${state.migration.to}.`,
-      `Wait until that is finished, or cancel it: quorate vm cancel ${quotedForShell(vm)}`,
-    );
+  if (state.name === "migrating") throw beingMoved(vm, state.migration.to);
   if (state.owner === to)
     throw new QuorateError("MACHINE_BUSY", `${vm} is on node ${to} already.`, "There is nothing to do.");
   if (!reporting.includes(to))
     throw new QuorateError("NODE_UNKNOWN", `Node ${to} has not reported its VMs yet.`, "See: quorate nodes");
+}
+
+export function beingMoved(vm: VmId, to: NodeId): QuorateError {
+  const hint = `Wait until that is finished, or cancel it: quorate vm cancel ${quotedForShell(vm)}`;
+  return new QuorateError("MACHINE_BUSY", `${vm} is being moved to node ${to}.`, hint);
 }

@@ -15,6 +15,7 @@ import { isOutsideHosts } from "../planner/capacity.ts";
 import { backupOf, drainWaitsForBackup } from "./backup-waits.ts";
 import { whyNotOptional } from "./balance/optional-moves.ts";
 import { hasFailedCopy, lacksCopy } from "./disk-copies.ts";
+import { withDisksAlong } from "./disk-moves.ts";
 import { disksInUse } from "./start-blockers/disks.ts";
 import { whyNotMigratable } from "./migration-blockers.ts";
 import { endDrainPause, isDrainPaused } from "./migration-cancel.ts";
@@ -37,12 +38,19 @@ const MOVE_REQUEST_TOKENS = 2;
 export function beginMoves(context: RelocatorContext): void {
   const { masterState, state, quorumStatus } = context;
   const { blocked } = state.config.policy;
-  for (const { entry, newest } of managedVms(context)) {
+  for (const { entry, newest: stored } of managedVms(context)) {
+    const takesDisks = masterState.moves[entry.vm]?.disks !== undefined;
+    const newest = takesDisks ? withDisksAlong(stored) : stored;
     if (quorumStatus.disarmed) refuseWhileDisarmed(context, entry, newest);
     if (!isIn(entry, "placed")) continue;
     const leaves = isLeaving(context, entry.state.owner);
     const { vm } = entry;
     const asked = masterState.moves[vm];
+    // Without its request, the VM is bound to its host again.
+    if (takesDisks && (asked === undefined || asked.to === entry.state.owner)) {
+      delete masterState.moves[vm];
+      continue;
+    }
     // Neither a request nor a host's stop is a failover, and the stop would otherwise shut the VM down.
     if (quorumStatus.disarmed && asked === undefined && !(leaves && goesLive(entry, newest.record))) continue;
     if (asked?.isRestart === true) {
@@ -75,7 +83,8 @@ export function beginMoves(context: RelocatorContext): void {
       !(leaves && isMovablePaused(context, entry, newest.record))
     )
       continue;
-    const isLive = goesLive(entry, newest.record) && !mustRestart(context, entry, newest, asked?.to);
+    const isLive =
+      takesDisks || (goesLive(entry, newest.record) && !mustRestart(context, entry, newest, asked?.to));
     if (isLive && waitsForSlot(context, entry, entry.state.owner)) continue;
     const target = asked?.to ?? targetOf(context, entry, newest, isLive);
     if (target === null || target === entry.state.owner) continue;
@@ -126,7 +135,7 @@ function noteUnwritableSource({ state }: RelocatorContext, { vm, state: { owner 
 export function beginMigration(
   context: RelocatorContext,
   entry: OwnedEntry,
-  { to, bandwidthMibPerS, purpose, by }: Omit<MasterState["moves"][VmId], "askedAtUs">,
+  { to, bandwidthMibPerS, disks, purpose, by }: Omit<MasterState["moves"][VmId], "askedAtUs">,
   mark: MoveMark | undefined,
   why?: string,
 ): void {
@@ -135,13 +144,13 @@ export function beginMigration(
   const { owner } = entry.state;
   masterState.counter += 1;
   const target = { term: masterState.term, number: masterState.counter };
-  const migration = { to, target, sinceUs: nowUs, leftAtUs: null, cancelled: false, bandwidthMibPerS };
+  const migration = { to, target, sinceUs: nowUs, leftAtUs: null, cancelled: false, bandwidthMibPerS, disks };
   delete masterState.moves[vm];
   entry.mark = mark;
   // A migration that is aborted is not retried at once.
   entry.retryAtUs = nowUs + RETRY_MOST_US;
   const clause = purpose?.why ?? why;
-  const message = `${vm} is being live-migrated from node ${owner} to node ${to}${clause === undefined ? "" : `, ${clause}`}.`;
+  const message = `${vm} is being live-migrated from node ${owner} to node ${to}${disks === undefined ? "" : " with its disks"}${clause === undefined ? "" : `, ${clause}`}.`;
   const cause = purpose === undefined ? {} : { cause: purpose.cause };
   context.recordReason(
     "VM_MOVING",
@@ -231,7 +240,7 @@ function whyNotMoved(
   if (kept !== null) return kept;
   if (runsOnLocalDisk(record))
     return (record.snapshot ?? null) === null
-      ? "its disk is on its host only"
+      ? `its disk is on its host only (quorate vm move ${quotedForShell(entry.vm)} ${to} --with-disks takes it along)`
       : `it writes to a snapshot on its host (${record.snapshot}), which must be merged first`;
   if (isLeftUnprotected(record)) return `it is unprotected (quorate vm protect ${quotedForShell(entry.vm)})`;
   const instance = instanceAt(context, entry.state.owner, entry.vm);

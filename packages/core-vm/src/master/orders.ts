@@ -2,6 +2,7 @@
 import { comparePlacements, type NodeId, type VmId, type VmOrder, type VmRecord } from "@quorate/contracts";
 import { lastRunIn } from "../last-run.ts";
 import { isGivenUp, samePlacement, wantsInstance } from "../placement.ts";
+import { formerHostOrder } from "./disk-moves.ts";
 import { recordToOrder } from "./start-blockers/records.ts";
 import { hasArrived, instanceAt, isSameInstance, isSpent, newestRecord, recordAt } from "./queries.ts";
 import { entryNamed } from "./readiness.ts";
@@ -32,7 +33,8 @@ function orderFor(context: RelocatorContext, node: NodeId, vm: VmId): VmOrder | 
   if (state.name === "migrating" && state.migration.to === node) {
     const record = recordToOrder(context, vm);
     if (record === undefined || state.migration.awaitsTarget === true) return null;
-    return { kind: "incoming", vm, placement: state.migration.target, from: state.owner, record };
+    const { target, disks } = state.migration;
+    return { kind: "incoming", vm, placement: target, from: state.owner, record, ...(disks && { disks }) };
   }
   const { owner } = state;
   const instance = instanceAt(context, node, vm);
@@ -41,6 +43,7 @@ function orderFor(context: RelocatorContext, node: NodeId, vm: VmId): VmOrder | 
   const isTheirs = instance?.placement === null && isLeftAlone(context, vm);
   if (instance !== null && !isTheirs) return { kind: "destroy", vm, owner, forget: false };
   const record = recordAt(context, node, vm);
+  if (record?.released?.disks !== undefined) return formerHostOrder(context, node, record);
   const outdated = record !== null && comparePlacements(record.placement, entry.placement) < 0;
   if (outdated && owner !== null && samePlacement(recordAt(context, owner, vm)?.placement, entry.placement)) {
     return { kind: "destroy", vm, owner, forget: true };
@@ -64,9 +67,9 @@ function ownerOrder(context: RelocatorContext, node: NodeId, entry: VmEntry): Vm
   if (state.name === "stranded") return { kind: "destroy", vm, owner: state.restart.to, forget: false };
   const mark = entry.mark === undefined ? {} : { mark: entry.mark };
   if (state.name === "migrating" && maySend(context, vm, state.migration)) {
-    const { to, target, bandwidthMibPerS } = state.migration;
+    const { to, target, bandwidthMibPerS, disks } = state.migration;
     const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
-    return { kind: "migrate", vm, placement, to, target, ...limit, ...mark };
+    return { kind: "migrate", vm, placement, to, target, ...limit, ...(disks && { disks }), ...mark };
   }
   const instance = instanceAt(context, node, vm);
   // A VM that has just migrated must be resumed before its guest can shut down. Until then it could only be destroyed.

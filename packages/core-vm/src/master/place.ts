@@ -12,6 +12,7 @@ import {
 import { hostBeforeBoot, waitsForBoot } from "./cold-start.ts";
 import { waitsForDesired } from "./start-blockers/records.ts";
 import { lacksCopy, whyNoCopy } from "./disk-copies.ts";
+import { waitsForDiskTarget } from "./disk-moves.ts";
 import {
   disksInUse,
   disksSettledAtUs,
@@ -179,7 +180,7 @@ export function needsPlace(context: RelocatorContext, entry: VmEntry, record: Vm
 function mayBePlaced(context: RelocatorContext, entry: VmEntry, newest: StoredRecord): boolean {
   const { masterState } = context;
   const { vm } = entry;
-  if (staysDownInCrashLoop(context, entry)) return false;
+  if (staysDownInCrashLoop(context, entry) || waitsForDiskTarget(context, newest.record)) return false;
   const hasLocalDisk = newest.record.storage === "local";
   const isAway = reportOf(context, newest.node) === null || isFenced(context, newest.node);
   if (newest.record.onlyByTool === true && isAway) {

@@ -141,10 +141,19 @@ function makePass(
 
 function askToMove(
   masterState: MasterState,
-  { vm, to, bandwidthMibPerS, isRestart, placement, purpose, by }: RelocatorInput & { kind: "move" },
+  { vm, to, bandwidthMibPerS, disks, isRestart, placement, purpose, by }: RelocatorInput & { kind: "move" },
   nowUs: number,
 ): void {
-  masterState.moves[vm] = { to, askedAtUs: nowUs, bandwidthMibPerS, isRestart, placement, purpose, by };
+  masterState.moves[vm] = {
+    to,
+    askedAtUs: nowUs,
+    bandwidthMibPerS,
+    disks,
+    isRestart,
+    placement,
+    purpose,
+    by,
+  };
   delete masterState.refusals[vm];
   const entry = masterState.table[vm];
   if (entry !== undefined) entry.moveFailure = null;

@@ -1,4 +1,5 @@
 import type {
+  DiskMove,
   ImageUse,
   Issuer,
   LeaseGrace,
@@ -242,6 +243,7 @@ export interface MasterState {
       to: NodeId;
       askedAtUs: number;
       bandwidthMibPerS?: number | undefined;
+      disks?: DiskMove | undefined;
       /** The VM is to be shut down and started again on `to`, which is its owner. */
       isRestart?: true | undefined;
       /** With `isRestart`: only this instance is restarted, and only if `whyNotRestarted` has no objection. */

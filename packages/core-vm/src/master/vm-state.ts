@@ -1,5 +1,5 @@
 /** The states of a VM on the master and the transitions between them. See docs/vm-states.md. */
-import type { NodeId, PlacementName, Reason, VmId } from "@quorate/contracts";
+import type { DiskMove, NodeId, PlacementName, Reason, VmId } from "@quorate/contracts";
 
 /** A live migration in progress, as the master tracks it. `target` is the placement that it goes to. */
 export interface Migration {
@@ -19,6 +19,8 @@ export interface Migration {
   awaitsTarget?: boolean;
   /** An operator's bandwidth limit for this migration. */
   bandwidthMibPerS?: number | undefined;
+  /** The local disks that go along. A new master does not know them, and both hosts have what they need by then. */
+  disks?: DiskMove | undefined;
   /** The elapsed time in the source's latest progress report. `sinceUs` is when that report arrived. */
   reportedMs?: number;
 }

@@ -1,9 +1,14 @@
 import { type LeavingVm, type NodeId, otherDomains, type VmId } from "@quorate/contracts";
 import { isReplicated } from "../master/disk-copies.ts";
+import { beginMigration } from "../master/begin-moves.ts";
+import { withDisksAlong } from "../master/disk-moves.ts";
 import { whyNotMigratable } from "../master/migration-blockers.ts";
-import { isMovablePaused, targetOf } from "../master/move-targets.ts";
+import { forLiveMigration } from "../master/migration-cpu.ts";
+import { isMovable, isMovablePaused, targetOf } from "../master/move-targets.ts";
+import { candidateNodes, planFor, planVmOf } from "../master/place.ts";
 import { managedVms, newestRecord, reportOf } from "../master/queries.ts";
-import { isOwned, type RelocatorContext, type RelocatorState } from "../master/state.ts";
+import { isIn, isOwned, type RelocatorContext, type RelocatorState } from "../master/state.ts";
+import { runsOnLocalDisk } from "../placement.ts";
 import { forecastMoves, whyStays } from "./forecast-moves.ts";
 
 interface DrainPlan {
@@ -59,5 +64,24 @@ function wayOf(context: RelocatorContext, vm: VmId, node: NodeId): LeavingVm {
     };
   if (leavesPaused(context, vm)) return { vm, how: "paused", why: "It was paused outside Quorate." };
   const { code, message } = whyStays(context, vm, node);
-  return { vm, how: code === "VM_WAITS_FOR_BACKUP" ? "after-backup" : "stop", why: message };
+  const how = code === "VM_WAITS_FOR_BACKUP" ? "after-backup" : "stop";
+  const disksTo = hostsForDisks(context, vm);
+  return { vm, how, why: message, ...(disksTo.length > 0 && { disksTo }) };
+}
+
+/** The forecast goes on as if the VM went to the first of these hosts, so that no room is promised twice. */
+function hostsForDisks(context: RelocatorContext, vm: VmId): NodeId[] {
+  const [entry, stored] = [context.masterState.table[vm], newestRecord(context, vm)];
+  if (entry === undefined || stored === null || !isIn(entry, "placed")) return [];
+  if (!runsOnLocalDisk(stored.record) || stored.record.move === "restart") return [];
+  const newest = withDisksAlong(stored);
+  const best = isMovable(context, entry, newest.record) ? targetOf(context, entry, newest, true) : null;
+  if (best === null) return [];
+  const demand = forLiveMigration(context, entry, planVmOf(context, entry, newest));
+  const others = candidateNodes(context).filter(
+    (each) =>
+      ![best, entry.state.owner].includes(each.node) && planFor(context, [demand], [each]).placed.has(vm),
+  );
+  beginMigration(context, entry, { to: best }, undefined);
+  return [best, ...others.map(({ node }) => node)];
 }

@@ -1,5 +1,5 @@
 import type { HostResources } from "./host-resources.ts";
-import type { ListedDomain, InstanceCondition, MigrationProgress } from "@quorate/contracts";
+import type { ListedDomain, InstanceCondition, MigrationProgress, MovedFiles } from "@quorate/contracts";
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import type { ImageStorage } from "../storage/storage-kind.ts";
 
@@ -246,7 +246,7 @@ export interface Hypervisor {
   ): Promise<MigrationResult>;
   /** Leaves any other job of the VM alone, such as a backup for which the migration waits. */
   cancelMigration(name: string): Promise<void>;
-  /** Returns null if the VM's memory is not being sent. */
+  /** Returns null if neither the VM's memory nor its disks are being sent. Of `disks`, libvirt only knows `differingMib`. */
   migrationProgress(name: string): Promise<MigrationProgress | null>;
   /**
    * Sends frames from each of the VM's MAC addresses, so that switches learn its port. Succeeds if there is no such VM.
@@ -317,4 +317,6 @@ export interface MigrationTarget extends MemoryDestination {
   readonly keepsUser?: boolean;
   /** The bandwidth limit in MiB/s. If it is 0 or missing, only a limit set with `virsh migrate-setspeed` applies. */
   readonly bandwidthMibPerS?: number | undefined;
+  /** The local disks that go along, through a relay on this port. That relay applies the bandwidth limit to them. */
+  readonly disks?: { readonly files: MovedFiles; readonly port: number } | undefined;
 }

@@ -23,15 +23,17 @@ export function migrationFlags(bandwidthMibPerS: number | undefined, isPaused: b
   ];
 }
 
-/** Parses `virsh domjobinfo --rawstats`. Returns null if no memory is being sent. */
+/** Parses `virsh domjobinfo --rawstats`. Returns null if neither memory nor disks are being sent. */
 export function parseMigrationProgress(text: string): MigrationProgress | null {
   const stats = new Map(
     [...text.matchAll(/^(\w+): (\d+)$/gm)].map(([, name, value]) => [name, Number(value)]),
   );
   const stat = (name: string) => stats.get(name) ?? 0;
   const mib = (bytes: number) => Math.round(bytes / MIB);
-  if (stat("memory_total") === 0 || stat("memory_iteration") === 0) return null;
+  const hasDisks = stat("disk_total") > 0;
+  if (!hasDisks && (stat("memory_total") === 0 || stat("memory_iteration") === 0)) return null;
   return {
+    ...(hasDisks && { disks: { totalMib: 0, sentMib: 0, differingMib: mib(stat("disk_remaining")) } }),
     elapsedMs: stat("time_elapsed"),
     totalMib: mib(stat("memory_total")),
     remainingMib: mib(stat("memory_remaining")),

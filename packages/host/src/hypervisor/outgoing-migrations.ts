@@ -1,6 +1,8 @@
 import { type MigrationProgress, QuorateError } from "@quorate/contracts";
 import { completeDefinition } from "../definition/complete-definition.ts";
 import { uuidOf } from "../definition/identity.ts";
+import { liftMirrorLimits, mirrorFlags } from "../disk-moves/mirror-jobs.ts";
+import { withMovedProcess } from "../disk-moves/moved-definitions.ts";
 import { copyBootFiles } from "./boot-files.ts";
 import { mustMigratePaused } from "./emulated-guests.ts";
 import type { HostResources } from "./host-resources.ts";
@@ -33,7 +35,9 @@ const OUTGOING_MIGRATION = "Outgoing migration";
 const STALL_MS = { cancelled: 1000, wanted: 4000 };
 
 interface Outgoing {
-  readonly destination: MemoryDestination;
+  readonly destination: MigrationTarget;
+  /** How many of its disks are known to have no limit in QEMU. */
+  unlimitedDisks: number;
   downtimeMs: number;
   progress: MigrationProgress | null;
 }
@@ -64,10 +68,14 @@ export class OutgoingMigrations {
       const [live] = await liveDomains(this.#libvirt, [name]);
       if (live === undefined) throw noDomain(name);
       const isPaused = await mustMigratePaused(this.#libvirt, name, live.xml);
-      const flags = migrationFlags(target.bandwidthMibPerS, isPaused);
+      const { disks } = target;
+      const flags = [
+        ...migrationFlags(target.bandwidthMibPerS, isPaused),
+        ...(disks ? mirrorFlags(disks.files, target.loopback ?? hostOf(target.address), disks.port) : []),
+      ];
       const migrate = (more: readonly string[]) =>
         this.#tracker.track(name, () => this.#run(name, target, [...flags, ...more]), isPaused);
-      const gated = await this.#gatedXml(live, target);
+      const gated = await this.#targetXml(live, target);
       if (gated === null) return await migrate([]);
       const isDefined =
         gated.isAdopted &&
@@ -88,7 +96,12 @@ export class OutgoingMigrations {
     const { context } = this.#libvirt;
     const command = (domain: string) => ["migrate", ...flags, domain, ...migrationUris(target)];
     await setDowntime(this.#libvirt, name, FIRST_DOWNTIME_MS);
-    this.#outgoing.set(name, { destination: target, downtimeMs: FIRST_DOWNTIME_MS, progress: null });
+    this.#outgoing.set(name, {
+      destination: target,
+      unlimitedDisks: 0,
+      downtimeMs: FIRST_DOWNTIME_MS,
+      progress: null,
+    });
     const ended = new AbortController();
     const pid = qemuPidOf(this.#statusDirectory, name);
     const unwatch = watchConfirmation(this.#statusDirectory, name, () => {
@@ -125,6 +138,21 @@ export class OutgoingMigrations {
     this.#toRestore.clear();
   }
 
+  async #targetXml(
+    live: LiveVm,
+    target: MigrationTarget,
+  ): Promise<{ xml: string; isAdopted: boolean } | null> {
+    const gated = await this.#gatedXml(live, target);
+    if (target.disks === undefined) return gated;
+    const { xml, isAdopted } = gated ?? { xml: await this.#migratableXml(live.name), isAdopted: false };
+    return { xml: withMovedProcess(xml, target.disks.files), isAdopted };
+  }
+
+  async #migratableXml(name: string): Promise<string> {
+    const command = (domain: string) => ["dumpxml", domain, "--migratable", "--security-info"];
+    return (await this.#libvirt.runOnActive(name, command)) ?? "";
+  }
+
   /**
    * Returns the gated XML for the target if the VM was started outside Quorate or has new disks, or null if it can
    * migrate unchanged.
@@ -135,8 +163,7 @@ export class OutgoingMigrations {
   ): Promise<{ xml: string; isAdopted: boolean } | null> {
     const isOutside = isStartedOutside(parseDomain(liveXml, name));
     // The migratable XML omits the process's user if libvirt chose it.
-    const command = (domain: string) => ["dumpxml", domain, "--migratable", "--security-info"];
-    const xml = (await this.#libvirt.runOnActive(name, command)) ?? "";
+    const xml = await this.#migratableXml(name);
     if (!isOutside) {
       const changed = xml === "" ? null : withPreparedDisks(xml, definition, knowsErrorDefaults);
       return changed === null ? null : { xml: changed, isAdopted: false };
@@ -179,6 +206,11 @@ export class OutgoingMigrations {
     const progress = parseMigrationProgress(stats ?? "");
     const outgoing = this.#outgoing.get(name);
     if (progress === null || outgoing === undefined) return progress;
+    if (progress.round === 0) {
+      if (outgoing.unlimitedDisks < (outgoing.destination.disks?.files.images.length ?? 0))
+        outgoing.unlimitedDisks = await liftMirrorLimits(this.#libvirt, name).catch(() => 0);
+      return progress;
+    }
     const downtimeMs = nextDowntimeMs(outgoing.downtimeMs, outgoing.progress, progress);
     if (downtimeMs !== outgoing.downtimeMs) await setDowntime(this.#libvirt, name, downtimeMs);
     Object.assign(outgoing, { downtimeMs, progress });
@@ -187,8 +219,11 @@ export class OutgoingMigrations {
 
   async #resetIfStalled(name: string, withinMs: number): Promise<void> {
     const destination = this.#outgoing.get(name)?.destination;
-    if (destination !== undefined)
-      await resetIfStalled(this.#libvirt.context, destination, withinMs).catch(() => {});
+    if (destination === undefined) return;
+    const ports = [destination.port, ...(destination.disks ? [destination.disks.port] : [])];
+    await Promise.allSettled(
+      ports.map((port) => resetIfStalled(this.#libvirt.context, { ...destination, port }, withinMs)),
+    );
   }
 }
 

@@ -176,7 +176,7 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
     );
     const elsewhere = { state: "running", node: expect.toBeOneOf([2, 4]) };
     await expect.poll(() => lineOf("vm1"), POLL).toMatchObject(elsewhere);
-    await product.shell(4, "quorate node drain 8 --for 1h");
+    await product.shell(4, "quorate node drain 8 --for 1h --leave-local");
     await product.shell(8, FREE_DISK);
     await product.shell(4, "quorate node undrain 8");
   });

@@ -8,6 +8,7 @@ import {
   type VmRecord,
 } from "@quorate/contracts";
 import type { VmStep } from "@quorate/core-vm";
+import type { LocalImages } from "../vm/local-images.ts";
 import type { Checker } from "./checker.ts";
 import type { CommandChecker, PlacingMaster } from "./command-checker.ts";
 import { EARLY_CLOSE_US } from "../vm/kernel.ts";
@@ -22,6 +23,7 @@ type CheckedWorld = Timeline & {
   readonly checker: Checker;
   readonly shutdownGraceUs: number | null;
   readonly commandChecker: CommandChecker | null;
+  readonly localImages: LocalImages;
 };
 
 /** The steps with a VM's name that leave an existing domain of that name as it is. */
@@ -278,8 +280,9 @@ export class VmChecker {
       ...this.whyUnsettled(hosts, vm, true),
       ...this.whyUnsettled(hosts, otherNameOf(vm), false),
     ]);
+    const leased = hosts.flatMap(({ id, up, nodeGates }) => (up && nodeGates.open ? id : []));
     return commandChecker !== null && this.canConfirm(hosts)
-      ? [...ofVms, ...commandChecker.unconfirmed()]
+      ? [...ofVms, ...commandChecker.unconfirmed(), ...this.world.localImages.leftovers(leased)]
       : ofVms;
   }
 

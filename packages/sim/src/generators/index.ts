@@ -3,6 +3,7 @@ import { adoption } from "./adoption.ts";
 import { boundVms } from "./bound.ts";
 import { commandGenerators } from "./commands.ts";
 import { directed } from "./directed.ts";
+import { diskMoves } from "./disk-moves.ts";
 import { fullDisks } from "./full-disks.ts";
 import type { Generator } from "./generator.ts";
 import { leaseGrace } from "./lease-grace.ts";
@@ -40,6 +41,7 @@ export const GENERATORS: readonly Generator[] = [
   ...leaseGrace,
   ...ringZero,
   ...migrations,
+  ...diskMoves,
   ...fullDisks,
   ...ungated,
   ...adoption,

@@ -1,6 +1,7 @@
 import { ADOPTION_GUARDS } from "./adoption.ts";
 import { ATTACHED_NIC_GUARDS } from "./attached-nics.ts";
 import { DISK_DOUBT_GUARDS } from "./disk-doubts.ts";
+import { DISK_MOVE_GUARDS } from "./disk-moves.ts";
 import { COMMAND_GUARDS } from "./commands.ts";
 import { DISKS } from "./disks.ts";
 import { EXTENSION_GUARDS } from "./extensions.ts";
@@ -45,7 +46,7 @@ export const MUTATION_GROUPS = {
     ...FENCE_STATE_GUARDS,
     ...MIGRATION_GUARDS,
   ],
-  storage: [...STORAGE_GUARDS, ...FULL_DISK_GUARDS, ...SLOW_STEP_GUARDS],
+  storage: [...STORAGE_GUARDS, ...FULL_DISK_GUARDS, ...SLOW_STEP_GUARDS, ...DISK_MOVE_GUARDS],
   commands: [
     ...COMMAND_GUARDS,
     ...REFUSAL_GUARDS,

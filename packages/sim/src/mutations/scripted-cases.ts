@@ -14,6 +14,7 @@ export const CASE_FILES: Record<string, string> = {
   "refusal-cases": "packages/core-vm/test/support/refusal-cases.ts",
   "unmanaged-cases": "packages/core-vm/test/support/unmanaged-cases.ts",
   "tool-start-cases": "packages/core-vm/test/support/tool-start-cases.ts",
+  "disk-move-cases": "packages/core-vm/test/support/disk-move-cases.ts",
   "fence-state-cases": "packages/core-vm/test/support/fence-state-cases.ts",
   "attached-nic-cases": "packages/host/test/definition/attached-nic-cases.ts",
   "encryption-cases": "packages/core-vm/test/replication/support/encryption-cases.ts",

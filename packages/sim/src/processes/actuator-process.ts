@@ -5,6 +5,7 @@ import {
   type NodeId,
   type PeersMessage,
   type QuorumMessage,
+  type PlacementName,
 } from "@quorate/contracts";
 import {
   createFailoverState,
@@ -15,7 +16,7 @@ import {
   failoverConfigOf,
   isTakenDown,
 } from "@quorate/core-failover";
-import { type Departure, lacksRingZero, shouldWithdraw } from "@quorate/core-vm";
+import { awaitsDisks, type Departure, lacksRingZero, shouldWithdraw } from "@quorate/core-vm";
 import { LeaseGate } from "@quorate/host";
 import { ExtensionChecker } from "../checkers/extension-checker.ts";
 import { CLUSTER_IP, configOf } from "../world/config.ts";
@@ -218,6 +219,10 @@ export class ActuatorProcess extends LoopProcess {
   /** Delivers the hypervisor's event that an instance has changed. */
   vmsChanged(): void {
     this.deliverToVms((actor) => actor.loop.toHost({ kind: "changed" }));
+  }
+
+  awaitsDisks(vm: string, placement: PlacementName): boolean {
+    return this.actor !== null && awaitsDisks(this.actor.loop.host, vm, placement);
   }
 
   storageChanged(): void {

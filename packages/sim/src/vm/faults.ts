@@ -110,7 +110,7 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
           for (const host of world.hosts.values())
             host.actuator.deliverToVms(({ loop }) => loop.toMaster({ kind: "cancel-move", vm: action.vm }));
         });
-      moveVm(world, action.vm, target.id);
+      moveVm(world, action.vm, target.id, action.withDisks);
       return true;
     }
     case "vm-restart":

@@ -1,4 +1,4 @@
-import { type NodeId, receivedCode } from "@quorate/contracts";
+import { type NodeId, type PlacementName, receivedCode } from "@quorate/contracts";
 import { runsHandedBack, type VmOutcome, type VmStep } from "@quorate/core-vm";
 import type { Host } from "../host/host.ts";
 import type { Network } from "../world/network.ts";
@@ -10,6 +10,7 @@ import type { Schedule } from "../schedule.ts";
 import type { VmChecker } from "../checkers/vm-checker.ts";
 import type { VmKernel } from "./kernel.ts";
 import type { LiveChanges } from "./live-changes.ts";
+import type { LocalImages } from "./local-images.ts";
 import type { SharedStorage } from "./storage.ts";
 
 const WRITE_MIN_US = 15_000;
@@ -18,13 +19,20 @@ const GUEST_BOOT_MAX_US = 3_000_000;
 const POLL_US = 20_000;
 
 /** The target host of a live migration. */
-type Target = Host & { readonly actuator: { readonly incarnation: number; vmsChanged(): void } };
+type Target = Host & {
+  readonly actuator: {
+    readonly incarnation: number;
+    vmsChanged(): void;
+    awaitsDisks(vm: string, placement: PlacementName): boolean;
+  };
+};
 
 export type HypervisorWorld = Timeline & {
   readonly cluster: ClusterSetup;
   readonly hosts: ReadonlyMap<NodeId, Target>;
   readonly network: Network;
   readonly storage: SharedStorage;
+  readonly localImages: LocalImages;
   readonly vmChecker: VmChecker | null;
   readonly commandChecker: CommandChecker | null;
   readonly libvirtTools: Schedule["libvirtTools"];
@@ -79,6 +87,7 @@ export class Hypervisor {
           execution,
           migration: null,
           hold: step.record.started?.hold,
+          image: this.world.localImages.open(host.id, step.record),
         });
         kernel.ends.delete(vm);
         this.world.vmChecker?.noteActing(host, vm);
@@ -93,6 +102,8 @@ export class Hypervisor {
         if (instance !== undefined) return failed("EXISTS");
         if (this.isOnNfs(vm) && (host.storageGone !== null || !kernel.isOpen(vm, "storage")))
           return failed("STORAGE_GONE");
+        if (step.disks && !this.world.localImages.create(host.id, step.disks.placement, step.disks.move))
+          return failed("EXISTS");
         this.mount(vm);
         return { kind: "done" };
       case "pause-instance":
@@ -108,6 +119,7 @@ export class Hypervisor {
         if (instance?.state !== "paused" && instance?.state !== "incoming-complete")
           return failed("NOT_PAUSED");
         instance.state = "running";
+        this.world.localImages.write(host.id, instance.image);
         this.world.vmChecker?.noteActing(host, vm);
         startGuestWrites(host, kernel, vm);
         if (step.pausesAgain === true) {

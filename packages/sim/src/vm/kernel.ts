@@ -1,12 +1,15 @@
 import type { NodeId } from "@quorate/contracts";
 import type { GateOpening, InheritedMigration, InstanceEnd, SeenInstance } from "@quorate/core-vm";
 import type { StorageKind } from "../schedule.ts";
+import type { LocalImage } from "./local-images.ts";
 import type { Execution } from "./storage.ts";
 
 export type GuestInstance = {
   state: SeenInstance["state"];
   execution: Execution | null;
   migration: { to: NodeId; cancelled: boolean; lostStorage?: true } | null;
+  /** The file on its host to which the guest writes. */
+  image?: LocalImage | undefined;
   /** It is the source of a live migration, and libvirt is ending it. */
   isConfirmed?: true;
   /** It is the complete target of a live migration whose source has run on. */

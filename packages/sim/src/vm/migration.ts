@@ -43,13 +43,13 @@ class Migration {
     step: Step,
     answer: (outcome: VmOutcome) => void,
   ) {
-    const { vm, placement, to, target } = step;
+    const { vm, placement, to, target, disks } = step;
     this.actuator = actuator;
     this.incarnation = actuator.incarnation;
     this.hypervisor = hypervisor;
     this.step = step;
     this.answer = answer;
-    this.note = { vm, placement, to, target, result: "running", incarnation: this.incarnation };
+    this.note = { vm, placement, to, target, disks, result: "running", incarnation: this.incarnation };
   }
 
   begin(): void {
@@ -73,7 +73,11 @@ class Migration {
     if (!canBeSent(source) || other === null || kernel == null || !this.hasTunnel()) return;
     if (other.storageGone !== null || !kernel.isOpen(vm, "storage") || kernel.instances.has(vm)) return;
     if (hypervisor.isOnNfs(vm) && !kernel.mounts.has(vm)) return;
-    kernel.instances.set(vm, { state: "incoming", execution: null, migration: null });
+    const { disks, target } = this.step;
+    if (disks !== undefined && !other.actuator.awaitsDisks(vm, target)) return;
+    const image = disks && source.image && hypervisor.world.localImages.on(to).get(source.image.path);
+    if (disks !== undefined && image === undefined) return;
+    kernel.instances.set(vm, { state: "incoming", execution: null, migration: null, image });
     kernel.ends.delete(vm);
     source.migration = { to, cancelled: false };
     other.actuator.vmsChanged();
@@ -115,6 +119,8 @@ class Migration {
       return this.end("failed");
     }
     if (source.state === "running") source.state = "migrating";
+    if (this.step.disks !== undefined && target.image !== undefined)
+      target.image.version = source.image?.version ?? null;
     const { execution: moved, pausedUntilUs } = source;
     Object.assign(target, { state: "incoming-complete", execution: moved, pausedUntilUs });
     for (const execution of kernel.flush(vm)) world.storage.arrive(execution, `node ${host.id}`);
@@ -131,12 +137,14 @@ class Migration {
     if (!this.hasTunnel()) {
       if (source.state === "migrating") source.state = "running";
       target.isOutdated = true;
+      if (source.state === "running") world.localImages.write(this.actuator.host.id, source.image);
       startGuestWrites(this.actuator.host, kernel, vm);
       world.countFault("vm-move-unconfirmed");
       return this.end("failed");
     }
     Object.assign(source, { state: "moved-out", isConfirmed: true });
     world.countFault("vm-moved");
+    if (this.step.disks !== undefined) world.countFault("vm-moved-with-disks");
     this.answerIfAlive({ kind: "done" });
     this.after(0, TEARDOWN_MAX_US, () => {
       if (kernel.instances.get(vm) === source) kernel.end(vm, "migrated");

@@ -6,12 +6,12 @@ import {
   NO_STATUS,
   planMove,
   planRestart,
-  refuseMoveOrder,
   restartInput,
   type VmsLoop,
   type VmStatus,
 } from "@quorate/core-vm";
 import type { World } from "../world/world.ts";
+import { orderMove } from "./move-orders.ts";
 
 /** These only choose sentences, which nobody reads here. */
 const UNREAD = {
@@ -28,12 +28,10 @@ const UNREAD = {
   keptCopiesNotes: [],
 } satisfies Partial<VmStatus>;
 
-export function moveVm(world: World, vm: string, to: NodeId): void {
+export function moveVm(world: World, vm: string, to: NodeId, withDisks = false): void {
   onMaster(world, `move ${vm}`, (loop) => {
     if (!planMove(statusOf(loop, vm), { obstacles: [], groupWarnings: [] }, { vm, to }).needsOrder) return;
-    const reporting = loop.inventory.reports.map(({ node }) => node);
-    refuseMoveOrder(loop.master, reporting, { vm, to });
-    loop.toMaster({ kind: "move", vm, to });
+    orderMove(world, loop, vm, to, withDisks);
   });
 }
 

@@ -110,6 +110,12 @@ export function executeVmStep(
         if (migration !== null && migration !== undefined) migration.cancelled = true;
         return DONE;
       });
+    case "settle-arrival":
+    case "delete-images":
+      return command(() => {
+        hypervisor.world.localImages.cleanUp(host.id, step);
+        return DONE;
+      });
     case "announce-instance":
       // The simulated network has no learning switches, so the announcement has no effect.
       return host.world.after(0, () => actuator.incarnation === incarnation && answer(DONE));

@@ -18,6 +18,7 @@ import { BEFORE_START_US, Timeline, type TimelineOptions } from "./timeline.ts";
 import { VmChecker } from "../checkers/vm-checker.ts";
 import { firstRecords, vmNames } from "../vm/initial-records.ts";
 import { LiveChanges } from "../vm/live-changes.ts";
+import { LocalImages } from "../vm/local-images.ts";
 import { SharedStorage } from "../vm/storage.ts";
 
 export type WorldOptions = Omit<TimelineOptions, "tokenUs" | "noise"> & {
@@ -52,6 +53,7 @@ export class World extends Timeline {
   readonly domainChecker = new DomainChecker((invariant, message) =>
     this.checker.violate(invariant, message),
   );
+  readonly localImages = new LocalImages((invariant, message) => this.checker.violate(invariant, message));
   readonly maintenance = new Maintenance(this);
   readonly vmChecker: VmChecker | null;
   /** Null if the run has no VMs. The hosts then keep no records either. */

@@ -11,6 +11,7 @@ import {
 import { type identityOf, type InstanceEnd, isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-vm";
 import { type Hypervisor, type ObservedVm, type VmGate, vmNumber, prepareDefinition } from "@quorate/host";
 import {
+  type DiskFiles,
   type DiskHolds,
   type DiskPresence,
   refuseUngatedNetworks,
@@ -26,6 +27,7 @@ import type { ToolSnapshots } from "./libvirt-tools/tool-snapshots.ts";
 import type { ToolStarts } from "./libvirt-tools/tool-starts.ts";
 import type { GuardWatch } from "./outside/guard-watch.ts";
 import type { OwnPauses } from "./pause-markers.ts";
+import type { DiskMoves } from "./migration/disk-moves.ts";
 import type { Migrations } from "./migration/migrations.ts";
 import type { RecordStore } from "./inventory/record-store.ts";
 import { describeFullDisk } from "./storage/storage-uses.ts";
@@ -47,6 +49,8 @@ export interface VmDeps {
   readonly presence: Pick<DiskPresence, "doubtsBeforeStart">;
   readonly storage: VmStorage;
   readonly migrations: Pick<Migrations, "send" | "awaitEnd" | "inherited" | "forget" | "cancel">;
+  readonly diskMoves: Pick<DiskMoves, "prepareArrival">;
+  readonly diskFiles: Pick<DiskFiles, "settle" | "deleteImages">;
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
   guard(): Pick<GuardWatch, "whileStarting" | "expectArrival">;
   followsTools(): boolean;
@@ -198,6 +202,12 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
     case "cancel-migration":
       await deps.migrations.cancel(step.vm);
       return DONE;
+    case "settle-arrival":
+      await deps.diskFiles.settle(step);
+      return DONE;
+    case "delete-images":
+      await deps.diskFiles.deleteImages(step.images);
+      return DONE;
     case "announce-instance":
       await hypervisor.announce(step.vm);
       return DONE;
@@ -338,6 +348,8 @@ async function start(
     if (runs !== undefined) await deps.firmware().expectArrival(runs.xml);
     await deps.storage.prepareArrival(step.record, step.from);
     await deps.hypervisor.receive();
+    if (step.disks)
+      await deps.diskMoves.prepareArrival(step.vm, step.from, step.disks.placement, step.disks.move);
     deps.guard().expectArrival(step.vm);
     if (runs !== undefined) await deps.hypervisor.copyBootFiles(step.vm, runs.xml);
     return DONE;

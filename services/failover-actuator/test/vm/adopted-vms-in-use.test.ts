@@ -8,7 +8,7 @@ const started = { definition: "d", gated: false, given: [UNGATED_PROCESS_NOTE] }
 
 function inUse(change: Partial<VmRecord>) {
   const record = { vm: "a", wanted: "running", storage: "shared", storages: [], released: null, ...change };
-  return featuresInUse({ all: () => [{ node: 1, record: record as VmRecord }] }, undefined);
+  return featuresInUse({ all: () => [{ node: 1, record: record as VmRecord }], reports: [] }, undefined);
 }
 
 it("going back is refused for a name beyond ASCII, even a forgotten one", () => {

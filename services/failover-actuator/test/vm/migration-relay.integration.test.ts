@@ -78,3 +78,23 @@ it("gives a second migration to the same host another port", async () => {
   second.close();
   expect(second.port).toBeLessThan(first.port);
 });
+
+it("carries one connection for each disk, counts their bytes, and limits them together", async () => {
+  const disks = { connections: 2, bandwidthMibPerS: 4 };
+  const shared = newMigrationRelay(newAddress());
+  const target = await startTargetRelay(shared, undefined, undefined, disks);
+  onTestFinished(target.close);
+  await listen(shared.loopback, target.port, (socket) => socket.pipe(socket));
+  const loopback = newAddress();
+  const source = await startSourceRelay({ ...shared, loopback }, target.port, undefined, disks);
+  onTestFinished(source.close);
+  const beganMs = performance.now();
+  const echoes = await Promise.all([1, 2].map(() => buffer(connect(target.port, loopback).end(MEMORY))));
+  expect(echoes.map((echo) => echo.equals(MEMORY))).toEqual([true, true]);
+  // The bytes take 1.4 s at the limit, and half a second of it may have been saved up.
+  expect(performance.now() - beganMs).toBeGreaterThan(900);
+  await expect.poll(source.sentBytes).toBe(2 * MEMORY.length);
+  await expect(once(connect(target.port, loopback), "connect")).rejects.toMatchObject({
+    code: "ECONNREFUSED",
+  });
+});

@@ -39,7 +39,7 @@ describe("the tunnel to another host's libvirt", () => {
     const there = new MigrationTunnels(
       two.bus,
       { runDir: directory },
-      (vm, from) => vm === "vm1" && from === 4,
+      { expects: (vm, from) => vm === "vm1" && from === 4, admitDisks: async () => {} },
       [join(directory, "there")],
     );
     await two.bus.barrier();
@@ -78,7 +78,11 @@ describe("the tunnel to another host's libvirt", () => {
       const socket = connect(tunnel.path).resume();
       socket.write("open");
       const there = what.includes("forgotten")
-        ? new MigrationTunnels(two.bus, { runDir: directory }, () => true)
+        ? new MigrationTunnels(
+            two.bus,
+            { runDir: directory },
+            { expects: () => true, admitDisks: async () => {} },
+          )
         : null;
       if (there === null) four.components.tunnels.cancel("vm1");
       await once(socket, "close");

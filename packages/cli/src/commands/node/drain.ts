@@ -30,12 +30,15 @@ import { ForcedStops, limitNotes } from "../vm/forced-stops.ts";
 import { MoveLog } from "../vm/move-log.ts";
 import type { CommandResult } from "../../output.ts";
 import { type Committed, moveMaster, propose, withBus, withLocalTime } from "../config/change.ts";
+import { drainDisks } from "./drain-disks.ts";
 
 const POLL_MS = 250;
 
 export interface DrainOptions {
   /** Whether to wait until every VM that can be moved has left the node. */
   readonly wait: boolean;
+  /** Whether VMs with local disks stay. They also do without `wait`, because this command moves them. */
+  readonly leaveLocal: boolean;
   readonly progress: (text: string) => void;
 }
 
@@ -48,7 +51,7 @@ export async function drain(
   paths: NodeDirs,
   nodeArg: string,
   forMs: number,
-  { wait, progress }: DrainOptions,
+  { wait, leaveLocal, progress }: DrainOptions,
 ): Promise<CommandResult> {
   await refuseDuringReboot(paths, nodeArg);
   const log = new MoveLog(performance.now());
@@ -68,7 +71,7 @@ export async function drain(
   const shown = withLocalTime(committed, until);
   if (!wait) return shown;
   progress(shown.text);
-  return waitUntilEmpty(paths, nodeArg, until, { untilMs, progress, log });
+  return waitUntilEmpty(paths, nodeArg, until, { untilMs, leaveLocal, progress, log });
 }
 
 export async function undrain(paths: NodeDirs, nodeArg: string): Promise<Committed> {
@@ -162,7 +165,7 @@ async function waitUntilEmpty(
   paths: NodeDirs,
   nodeArg: string,
   until: string,
-  { untilMs, progress, log }: { untilMs: number; progress: (text: string) => void; log: MoveLog },
+  { untilMs, leaveLocal, progress, log }: Omit<DrainOptions, "wait"> & { untilMs: number; log: MoveLog },
 ): Promise<CommandResult> {
   return withBus(paths, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
@@ -185,7 +188,7 @@ async function waitUntilEmpty(
     };
     // With VM management off there are no VMs to wait for, and no service would answer the request.
     if (config.machines === undefined) return empty();
-    let hasPrintedHint = false;
+    let [hasPrintedHint, movesDisks] = [false, !leaveLocal];
     const advised = new Set<string>();
     let forced: ForcedStops | undefined;
     const warned = new Set<string>();
@@ -224,6 +227,12 @@ async function waitUntilEmpty(
       );
       if (master !== null && here.length === stuck.length) {
         if (stuck.length === 0) return empty();
+        if (movesDisks && stuck.some(usesLocalDisk)) {
+          movesDisks = false;
+          const bandwidthMibPerS = config.machines.migrationBandwidthMibPerS;
+          await drainDisks(paths, bus, { node, untilMs, bandwidthMibPerS, progress });
+          continue;
+        }
         const json = { node, until, left: stuck.map(({ vm }) => vm) };
         return { json, text: stuckText(node, stuck) };
       }

@@ -42,9 +42,11 @@ async function saveDefinitions(paths: NodeDirs, vms: readonly string[]): Promise
 
 /** Stopping the node would move them too, but shuts down a VM whose migration fails. */
 async function moveAway(paths: NodeDirs, removal: Removal, progress: (text: string) => void): Promise<void> {
-  const drained = await drain(paths, String(removal.node), DRAIN_MS, { wait: true, progress }).catch(
-    asFailure,
-  );
+  const drained = await drain(paths, String(removal.node), DRAIN_MS, {
+    wait: true,
+    leaveLocal: true,
+    progress,
+  }).catch(asFailure);
   const left = (await survey(paths)).lines.filter((line) => mustLeave(removal, line));
   if (left.length === 0) return;
   const why = drained instanceof QuorateError ? ` ${drained.message}` : "";

@@ -1,3 +1,4 @@
+import { posix } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import {
   ASK_LIMIT_MS,
@@ -14,6 +15,7 @@ import {
   type NodeId,
   QuorateError,
   quotedForShell,
+  quotedShort,
   nullIfExpected,
 } from "@quorate/contracts";
 import { refuseFailedMove, refuseLateCancel, runsOn, unmovedVm } from "@quorate/core-vm";
@@ -42,6 +44,16 @@ export interface MoveOptions {
   readonly timeout?: number;
   /** Set if the master has planned the move. */
   readonly purpose?: MovePurpose;
+  /** The directory for the VM's local disks on the target, or true for the paths that they have now. */
+  readonly withDisks?: string | true;
+  readonly dryRun?: boolean;
+}
+
+function disksOption(withDisks: MoveOptions["withDisks"]): { directory?: string } | undefined {
+  if (typeof withDisks !== "string") return withDisks && {};
+  if (posix.isAbsolute(withDisks)) return { directory: posix.normalize(withDisks) };
+  const message = `--with-disks takes a directory on the target, and ${quotedShort(withDisks)} is no absolute path.`;
+  throw new QuorateError("USAGE", message, "For example: --with-disks /var/lib/libvirt/images");
 }
 
 /** Moves a VM according to its policy, and waits until it runs on the target or the move has failed. */
@@ -50,25 +62,34 @@ export async function moveVm(
   name: string,
   wanted: string,
   progress: (text: string) => void,
-  { bandwidth, purpose, force = false, timeout = IDLE_LIMIT_MS }: MoveOptions = {},
+  { bandwidth, purpose, force = false, timeout = IDLE_LIMIT_MS, ...options }: MoveOptions = {},
 ): Promise<CommandResult> {
+  const withDisks = disksOption(options.withDisks);
   return withVms(paths, async (bus, { nodeId }) => {
     const to = await nodeNamed(bus, nodeId, wanted);
     const known = await fetchNamedVms(bus, nodeId, [name]);
     const { vm } = lineOf(vmLines(known.own, known.master), name);
     const began = performance.now();
-    const command = { kind: "move", vm, to, force, bandwidthMibPerS: bandwidth, purpose } as const;
+    const command = { kind: "move", vm, to, force, bandwidthMibPerS: bandwidth, purpose, withDisks } as const;
+    if (options.dryRun === true) {
+      const { effects, obstacles, notes } = await sendCommand(bus, command, { isDryRun: true });
+      return {
+        json: { vm, node: to, preview: { effects, obstacles, notes } },
+        text: linesText([...effects, ...obstacles, ...notes]),
+      };
+    }
     // The term is read first, so that a change of master during the request leads to a repetition.
     let asked = await masterOf(bus).catch(nullIfExpected);
-    const { outcome, notes: warnings } = await sendCommand(bus, command);
+    const { effects, outcome, notes: warnings } = await sendCommand(bus, command);
     // Only a move that has nothing to do has an outcome at once.
     if (outcome.length > 0)
       return { json: { vm, node: to, tookMs: 0, changed: false }, text: linesText(outcome) };
     for (const warning of warnings) progress(`warning: ${warning}\n`);
+    if (withDisks !== undefined) progress(linesText(effects));
     const log = new MoveLog(began);
     const show = `See: quorate vm show ${quotedForShell(vm)}`;
     const forced = new ForcedStops(known);
-    let [begun, activeMs, isRestart] = [false, began, false];
+    let [begun, activeMs, isRestart] = [false, performance.now(), false];
     let waits: string[] = [];
     for (; performance.now() - activeMs < timeout; await delay(POLL_MS)) {
       const { own, master } = await fetchDuringMove(bus, nodeId, vm);
@@ -142,7 +163,7 @@ export async function cancelMove(paths: NodeDirs, name: string): Promise<Command
       const { own, master } = await fetchNamedVms(bus, nodeId, [vm]);
       const line = lineOf(vmLines(own, master), vm);
       if (line.movingTo !== null || master?.table.some((each) => each.vm === vm) !== true) return null;
-      refuseLateCancel(line, from, to);
+      refuseLateCancel(line, from, to, line.storage === "local");
       const where = line.node === null ? "" : ` on node ${line.node}`;
       const text = `The ${isRestart ? "restart" : "migration"} of ${vm} ${isRestart ? "on" : "to"} node ${to} is cancelled. It is ${stateText(line.state)}${where}.\n`;
       return {

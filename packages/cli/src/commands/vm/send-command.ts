@@ -1,6 +1,7 @@
 /** Sends a command to this host's failover-actuator, which decides it and carries it out (ADR 112). */
 import {
   COMMAND_BATCH_SIZE,
+  FILE_SURVEY_LIMIT_MS,
   type PlanSentences,
   REPLICATION_LIMIT_MS,
   type VmCommand,
@@ -13,7 +14,9 @@ import { COMMAND_LIMIT_MS } from "./pending.ts";
 export async function sendCommand(bus: Bus, command: VmCommand, { isDryRun = false } = {}) {
   const request = { command, isDryRun, by: issuer() };
   const limitMs =
-    commitsOf(command) * COMMAND_LIMIT_MS + (command.kind === "release" ? REPLICATION_LIMIT_MS : 0);
+    commitsOf(command) * COMMAND_LIMIT_MS +
+    (command.kind === "release" ? REPLICATION_LIMIT_MS : 0) +
+    ("withDisks" in command && command.withDisks !== undefined ? 2 * FILE_SURVEY_LIMIT_MS : 0);
   try {
     return await bus.request("failover-actuator", "machine-command", bus.nodeId, request, limitMs);
   } catch (error) {

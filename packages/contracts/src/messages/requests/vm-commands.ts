@@ -18,6 +18,7 @@ import {
   VmCommandSchema,
 } from "../../vm/command.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
+import { DiskMoveSchema } from "../../vm/disk-move.ts";
 import { MigrationBandwidthSchema } from "../../vm/migration.ts";
 import { MovePurposeSchema } from "../../vm/balancing.ts";
 import { answer, verb, OptionalIssuerSchema } from "./verb.ts";
@@ -51,6 +52,8 @@ export const VM_COMMANDS = {
       /** For a restart, the placement of the instance that ends. */
       restarted: PlacementNameSchema.optional(),
       policy: PolicyChangeSchema.optional(),
+      /** For a move with disks, their data. */
+      dataMib: z.int().min(0).optional(),
       /** For a release. `found` is missing if it is undone. */
       released: z.object({ isChanged: z.boolean(), found: ReleasedVmSchema.optional() }).optional(),
     }),
@@ -203,6 +206,7 @@ export const VM_COMMANDS = {
       bandwidthMibPerS: MigrationBandwidthSchema.optional(),
       /** Set for a move from `machine-plan-moves`. It obeys the VM's groups, and never becomes a restart. */
       purpose: MovePurposeSchema.optional(),
+      disks: DiskMoveSchema.optional(),
       by: OptionalIssuerSchema,
     }),
     answer: answer({ term: TermSchema }),

@@ -1,8 +1,9 @@
 /** The requests with which failover-actuators exchange offers, firmware state and definitions, set up migrations and test storage. */
 import { z } from "zod";
+import { AbsolutePathSchema, SourceFilesSchema, TargetPlaceSchema } from "../../vm/disk-move.ts";
 import { MigrationRelaySchema } from "../../vm/migration.ts";
 import { NodeIdSchema } from "../../cluster-config.ts";
-import { DEFINITION_LIMIT_BYTES, VmIdSchema } from "../../vm/record.ts";
+import { DEFINITION_LIMIT_BYTES, PlacementNameSchema, VmIdSchema } from "../../vm/record.ts";
 import {
   FirmwareIndexSchema,
   FirmwareStateSchema,
@@ -53,9 +54,32 @@ export const VM_PEER_REQUESTS = {
       relay: MigrationRelaySchema.optional(),
       /** The relay takes no memory while STP holds back a tap of the VM with this number. */
       vmNumber: z.int().nonnegative().optional(),
+      /** Asks for a second relay, with a connection for each disk that moves to this placement. */
+      disks: z.object({ placement: PlacementNameSchema, connections: z.int().min(1) }).optional(),
     }),
     /** The answer has `relayPort` if a relay was requested, and `port` otherwise. */
-    answer: answer({ relayPort: z.int().optional(), port: z.int().optional() }),
+    answer: answer({
+      relayPort: z.int().optional(),
+      port: z.int().optional(),
+      disksPort: z.int().optional(),
+    }),
+  })),
+  /** Describes the local files of a VM that runs on this host, for a move with disks. It changes nothing. */
+  "machine-source-files": verb(() => ({
+    request: z.object({ vm: VmIdSchema }),
+    answer: answer({ files: SourceFilesSchema, definition: z.string() }),
+  })),
+  /** Describes these paths on the target of such a move. It changes nothing. */
+  "machine-target-places": verb(() => ({
+    request: z.object({
+      paths: z.array(z.object({ path: AbsolutePathSchema, mediumBytes: z.int().min(0).optional() })),
+    }),
+    answer: answer({ places: z.array(TargetPlaceSchema) }),
+  })),
+  /** Returns a part of the medium in one drive of a running VM, in base64. It is empty at the medium's end. */
+  "machine-medium": verb(() => ({
+    request: z.object({ vm: VmIdSchema, target: z.string(), offset: z.int().min(0) }),
+    answer: answer({ data: z.string() }),
   })),
   /** Locates a device, a logical volume or a volume group of this host on a SAN. */
   "storage-find": verb(() => ({

@@ -2,7 +2,7 @@ import { type InstanceFailure, isOptionalMove, type NodeId, startLimitMs } from 
 import { waitsUntil, wakeAt } from "@quorate/core-step";
 import { MOVE_STALLED } from "../../agent/migration.ts";
 import { inspectEveryUs } from "../../agent/state.ts";
-import { runningSize, samePlacement } from "../../placement.ts";
+import { runningSize, runsOnLocalDisk, samePlacement } from "../../placement.ts";
 import { withdrawForBackup } from "../backup-waits.ts";
 import { DRAIN_PAUSE_US } from "../migration-cancel.ts";
 import { isFreeBut } from "../place.ts";
@@ -229,8 +229,9 @@ function refuseMove(
     }
     return;
   }
+  const record = newestRecord(context, vm)?.record;
   const mayRestart =
-    newestRecord(context, vm)?.record.move === "live-or-restart" && !context.quorumStatus.disarmed;
+    record?.move === "live-or-restart" && !runsOnLocalDisk(record) && !context.quorumStatus.disarmed;
   if (!mayRestart || isOptionalMove(entry.mark)) {
     if (!context.state.config.policy.blocked.includes(owner)) return;
     if (isStalled) entry.drainPausedUntilUs = context.nowUs + DRAIN_PAUSE_US;

@@ -52,6 +52,9 @@ export function watchPlacement(context: RelocatorContext, entry: OwnedEntry): Pl
     return { why: (failure?.message ?? "It ended.") + disk, code: failure?.code };
   }
   if (!isClaimed && hasAcceptedStop(context, entry)) return { why: "It was stopped before its start." };
+  // The target of a move with disks claims the VM only with the instance that has migrated there.
+  if (!isClaimed && newestRecord(context, vm)?.record.released?.disks?.to === owner)
+    return { why: "It ended there at the end of its move." };
   // No other host could take a VM with a local disk, and this one may still store the claim.
   const isLocal = newestRecord(context, vm)?.record.storage === "local";
   if (!isLocal && !isClaimed && lacksDisk(context, owner))

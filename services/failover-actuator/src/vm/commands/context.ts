@@ -27,6 +27,7 @@ export interface CommandAnswer extends PlanSentences {
   updated: ("groups" | "rules")[];
   restarted?: PlacementName;
   policy?: PolicyChange;
+  dataMib?: number | undefined;
   released?: { isChanged: boolean; found?: ReleasedVm };
 }
 

@@ -1,6 +1,13 @@
 /** Carries out `vm move`: on the operator's host, and then on the master. */
-import type { Issuer, NodeId, VmCommandOf } from "@quorate/contracts";
-import { type Inventory, isInView, planMove, refuseMoveOrder, type VmsLoop } from "@quorate/core-vm";
+import { dataMibOf, type DiskMove, type Issuer, type NodeId, type VmCommandOf } from "@quorate/contracts";
+import {
+  diskMoveRequest,
+  type Inventory,
+  isInView,
+  planMove,
+  refuseMoveOrder,
+  type VmsLoop,
+} from "@quorate/core-vm";
 import {
   ASK_LIMIT_MS,
   fetchVmKnowledge,
@@ -12,10 +19,11 @@ import {
 import { clusterStatus } from "./cluster-status.ts";
 import { masterTerm } from "./confirm-off.ts";
 import { answerOf, type CommandAnswer, type CommandContext } from "./context.ts";
+import { type DiskPlanDeps, planDisks } from "./move-disks.ts";
 
-export interface MoveDeps {
+export interface MoveDeps extends DiskPlanDeps {
   readonly vmLoop: Pick<VmsLoop, "master" | "cluster" | "toMaster">;
-  readonly inventory: Pick<Inventory, "reports">;
+  readonly inventory: Pick<Inventory, "reports" | "find">;
 }
 
 /** Resolves when the master has accepted the order, if one is needed. Throws QuorateError. */
@@ -29,27 +37,43 @@ export async function move(
   const lines = linesOf(known);
   const line = lines.find((each) => each.vm === vm);
   const obstacles = [
-    ...(line === undefined ? [] : moveObstacles(line, to)),
+    ...(line === undefined ? [] : moveObstacles(line, to, command.withDisks !== undefined)),
     ...(isInView(deps.vmLoop.cluster, to) ? [] : [`Node ${to} is not a member of the cluster at present.`]),
   ];
   const facts = { obstacles, groupWarnings: groupWarnings(known.own.groups, lines, vm, to) };
   const status = clusterStatus(known);
-  const plan = planMove(status, facts, command);
-  if (!plan.needsOrder) return answerOf(plan);
+  const request = diskMoveRequest(deps.vmLoop.cluster, deps.inventory.find(vm), command);
+  const plain = planMove(status, facts, command);
+  if (!plain.needsOrder) return answerOf(plain);
+  const { disks, effects } =
+    request === null ? { ...plain, disks: undefined } : await planDisks(bus, deps, request);
+  const plan = { ...plain, effects };
   const { node: master } = await masterOf(bus);
-  const order = { vm, to, bandwidthMibPerS, purpose, by: by ?? undefined };
+  const order = { vm, to, bandwidthMibPerS, purpose, disks, by: by ?? undefined };
   if (!isDryRun) await bus.request("failover-actuator", "machine-move", master, order, ASK_LIMIT_MS);
   else if (deps.vmLoop.master.term !== null) refuseOrder(deps, order);
   // A master that runs 1.1.0 has no dry run, so it refuses only when it gets the order.
   else if (master !== bus.nodeId && !status.hasOlderMaster)
-    await bus.request("failover-actuator", "machine-command", master, { command, isDryRun }, ASK_LIMIT_MS);
-  return answerOf(plan);
+    await bus.request(
+      "failover-actuator",
+      "machine-command",
+      master,
+      { command: { ...command, withDisks: undefined }, isDryRun },
+      ASK_LIMIT_MS,
+    );
+  return { ...answerOf(plan), dataMib: disks && dataMibOf(disks) };
 }
 
 /** Answers the request `machine-move`, on the master. Throws QuorateError. */
 export function acceptMove(
   deps: MoveDeps,
-  order: { vm: string; to: NodeId; bandwidthMibPerS?: number | undefined; by?: Issuer | undefined },
+  order: {
+    vm: string;
+    to: NodeId;
+    bandwidthMibPerS?: number | undefined;
+    disks?: DiskMove | undefined;
+    by?: Issuer | undefined;
+  },
 ) {
   const term = masterTerm(deps);
   refuseOrder(deps, order);

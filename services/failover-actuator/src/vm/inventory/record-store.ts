@@ -88,10 +88,11 @@ export class RecordStore {
   }
 
   /** The write is durable when it resolves. Throws QuorateError DISK_FULL. */
-  async writeRecords({ records, arrivals, coversWatchdog }: VmInventory): Promise<void> {
+  async writeRecords({ records, arrivals, diskArrivals, coversWatchdog }: VmInventory): Promise<void> {
     await writeReservedStateFile(join(this.#directory, "records.state"), {
       records,
       ...(arrivals && { arrivals }),
+      ...(diskArrivals && { diskArrivals }),
       ...(coversWatchdog === true && { coversWatchdog }),
     });
   }

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import {
+  dataMibOf,
   hasPlainDisk,
   hasSafeDefaults,
   MIGRATION_PORTS,
@@ -17,9 +18,10 @@ import { type InheritedMigration, samePlacement, type VmStep } from "@quorate/co
 import { type Hypervisor, namesProtocol } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
+import type { DiskMoves } from "./disk-moves.ts";
 import { MigrationNotes } from "./notes.ts";
 import type { Processors } from "./processors.ts";
-import { newMigrationRelay, type RelayFailure } from "./relay.ts";
+import { newMigrationRelay, type Relay, type RelayFailure } from "./relay.ts";
 import type { MigrationTunnels } from "./tunnel.ts";
 
 export interface MigrationsOptions {
@@ -28,6 +30,7 @@ export interface MigrationsOptions {
   readonly storage: Pick<VmStorage, "leave">;
   readonly definitions: Pick<Definitions, "peek">;
   readonly processors: Pick<Processors, "checkDeparture">;
+  readonly diskMoves: Pick<DiskMoves, "checkDeparture">;
   readonly tunnels: Pick<MigrationTunnels, "open" | "cancel">;
   /** The address at which another node receives migrations, or null if it is not in the node list. */
   addressOf(node: NodeId): string | null;
@@ -126,27 +129,34 @@ export class Migrations {
   }
 
   async #send(step: MigrateStep, onConfirmed: () => void, onClosed: () => void): Promise<void> {
-    const { vm, to, placement, target, bandwidthMibPerS } = step;
+    const { vm, to, placement, target, disks } = step;
+    const bandwidthMibPerS = step.bandwidthMibPerS ?? this.#options.bandwidthMibPerS();
     const { hypervisor, tunnels } = this.#options;
     const address = this.#options.addressOf(to);
     if (address === null)
       throw new QuorateError("NODE_UNKNOWN", `Node ${to} is not in the node list.`, "Name another node.");
     await this.#options.processors.checkDeparture(vm, to);
-    const encryption = this.#options.isEncrypted() ? newMigrationRelay(address) : undefined;
-    const tunnel = await tunnels.open(vm, to, encryption, this.#options.numberToAwait(vm));
+    if (disks !== undefined) await this.#options.diskMoves.checkDeparture(vm, disks);
+    // Without a relay, anybody on the network could read and write the target's disks.
+    const encryption =
+      this.#options.isEncrypted() || disks !== undefined ? newMigrationRelay(address) : undefined;
+    const mirrors = disks && { placement: target, connections: disks.images.length, bandwidthMibPerS };
+    const tunnel = await tunnels.open(vm, to, encryption, this.#options.numberToAwait(vm), mirrors);
+    const { disksRelay } = tunnel;
     const relay = tunnel.relay ?? undefined;
     const ended = new AbortController();
-    void this.#poll(vm, ended.signal);
+    void this.#poll(step, disksRelay, ended.signal);
     try {
       const destination = { address, port: tunnel.port };
-      this.#notes.add({ vm, placement, to, target, destination });
+      this.#notes.add({ vm, placement, to, target, destination, disks });
       await hypervisor.migrate(vm, {
         ...destination,
         libvirtSocket: tunnel.path,
         user: relay?.user,
         loopback: relay && encryption?.loopback,
         definition: this.#definitionOf(vm),
-        bandwidthMibPerS: bandwidthMibPerS ?? this.#options.bandwidthMibPerS(),
+        bandwidthMibPerS,
+        disks: disks && disksRelay !== null ? { files: disks, port: disksRelay.port } : undefined,
         keepsUser: this.#isInSharedMount(vm),
         knowsErrorDefaults: hasSafeDefaults(this.#options.reportOf(to)),
         resultFile: this.#notes.resultFileOf(vm),
@@ -161,7 +171,11 @@ export class Migrations {
         },
       });
     } catch (error) {
-      throw withRelayFailure(error, relay?.failure());
+      throw withRelayFailure(
+        withRelayFailure(error, relay?.failure(), "memory"),
+        disksRelay?.failure(),
+        "disks",
+      );
     } finally {
       ended.abort();
       await tunnel.close();
@@ -176,19 +190,25 @@ export class Migrations {
   /**
    * Reports progress to the core. A failed poll is skipped, and the core cancels a migration that yields no samples.
    */
-  async #poll(vm: VmId, signal: AbortSignal): Promise<void> {
+  async #poll({ vm, disks }: MigrateStep, disksRelay: Relay | null, signal: AbortSignal): Promise<void> {
+    const totalMib = disks === undefined ? 0 : dataMibOf(disks);
     while (await delay(POLL_MS, true, { signal }).catch(() => false)) {
       const progress = await this.#options.hypervisor.migrationProgress(vm).catch(() => null);
-      if (progress !== null && !signal.aborted) this.#options.progressed(vm, progress);
+      if (progress === null || signal.aborted) continue;
+      const sentMib = Math.round((disksRelay?.sentBytes() ?? 0) / 2 ** 20);
+      this.#options.progressed(vm, {
+        ...progress,
+        ...(progress.disks && { disks: { ...progress.disks, totalMib, sentMib } }),
+      });
     }
   }
 }
 
 /** libvirt only sees that its connection on loopback has broken, not that the relay could not make its own. */
-function withRelayFailure(error: unknown, failure: RelayFailure | undefined): unknown {
+function withRelayFailure(error: unknown, failure: RelayFailure | undefined, what: string): unknown {
   if (!(error instanceof QuorateError) || failure?.isUnreachable !== true) return error;
   const hint = `Open TCP ${MIGRATION_PORTS.first} to ${MIGRATION_PORTS.last} between the hosts. See: quorate check`;
-  return new QuorateError(error.code, `The guest's memory could not be sent: ${failure.message}.`, hint, {
+  return new QuorateError(error.code, `The guest's ${what} could not be sent: ${failure.message}.`, hint, {
     cause: error,
   });
 }

@@ -1,16 +1,18 @@
 /**
  * Carries one live migration between QEMU on loopback and the other host's relay, in TLS (ADR 82). It reads its order from
- * standard input, prints its port once it listens, and ends with that input.
+ * standard input, prints its port once it listens, and ends with that input. For disks, the source then keeps printing
+ * how many bytes it has sent.
  */
 import { constants } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { createInterface } from "node:readline";
+import { Transform } from "node:stream";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { awaitForwarding } from "@quorate/host/held-ports";
 import { dropPrivileges } from "@quorate/runtime/drop-privileges";
-import type { RelayFailure, RelayOrder } from "./relay.ts";
+import type { DisksOrder, RelayFailure, RelayOrder } from "./relay.ts";
 
 const TLS = {
   minVersion: "TLSv1.3",
@@ -19,6 +21,9 @@ const TLS = {
 } as const;
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 const MAX_STRANGERS = 256;
+const COUNT_EVERY_MS = 250;
+/** The last writes are sent while the guest is paused, so an idle link saves up this much of its limit for them. */
+const BURST_MS = 500;
 
 function fail(error: NodeJS.ErrnoException): never {
   const failure: RelayFailure = { message: error.message, isUnreachable: error.syscall === "connect" };
@@ -27,9 +32,26 @@ function fail(error: NodeJS.ErrnoException): never {
 }
 
 /** Both hosts' QEMU must notice a broken connection at once, so any error ends the process. */
-function join(local: Socket, remote: Socket): void {
+function join(local: Socket, remote: Socket, meter?: Transform): void {
   for (const socket of [local, remote]) socket.setNoDelay().on("error", fail);
-  local.pipe(remote).pipe(local);
+  (meter === undefined ? local : local.pipe(meter)).pipe(remote).pipe(local);
+}
+
+/** Returns a function that makes a stream for each connection. Together these count the bytes, and keep to the limit. */
+function meters({ bandwidthMibPerS = 0 }: DisksOrder): () => Transform {
+  let [sent, dueMs] = [0, performance.now()];
+  setInterval(() => process.stdout.write(`${sent}\n`), COUNT_EVERY_MS);
+  return () =>
+    new Transform({
+      transform(data: Buffer, _encoding, done) {
+        const nowMs = performance.now();
+        sent += data.length;
+        if (bandwidthMibPerS > 0)
+          dueMs = Math.max(dueMs, nowMs - BURST_MS) + (1000 * data.length) / (bandwidthMibPerS * 2 ** 20);
+        if (dueMs <= nowMs) done(null, data);
+        else setTimeout(done, dueMs - nowMs, null, data);
+      },
+    });
 }
 
 /** Returns the user of the open IPv4 socket with this local address. The kernel's list may skip one while others close. */
@@ -84,17 +106,23 @@ async function receive(order: RelayOrder): Promise<number> {
       fail(new Error(`no QEMU listens on ${order.loopback}:${port}`));
     join(connect({ host: order.loopback, port, allowHalfOpen: true }), remote);
   };
-  server.once("secureConnection", (remote) => void deliver(remote).catch(fail));
+  let left = order.disks?.connections ?? 1;
+  server.on(
+    "secureConnection",
+    (remote) => void (left-- > 0 ? deliver(remote).catch(fail) : remote.destroy()),
+  );
   return port;
 }
 
 async function send(order: RelayOrder): Promise<number> {
   const server = createServer({ allowHalfOpen: true });
   const port = await listen(server, order.loopback, order.ports);
+  const newMeter = order.disks && meters(order.disks);
+  let left = order.disks?.connections ?? 1;
   server.on("connection", (local) => {
     if (!isTrusted(order, ownerOf(local.remoteAddress ?? "", local.remotePort ?? 0)))
       return void local.destroy();
-    server.close();
+    if (--left === 0) server.close();
     const remote = connectTls({
       ...TLS,
       host: order.address,
@@ -110,7 +138,7 @@ async function send(order: RelayOrder): Promise<number> {
     local.on("error", fail);
     remote.on("error", fail).once("secureConnect", () => {
       clearTimeout(timer);
-      join(local, remote);
+      join(local, remote, newMeter?.());
     });
   });
   return port;

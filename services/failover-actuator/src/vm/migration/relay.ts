@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { randomBytes, randomInt } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { MIGRATION_PORTS, type MigrationRelay, QuorateError } from "@quorate/contracts";
 import { dropPriority, libvirtAccount, toolEnvironment, VM_USER_FIRST, VM_USER_LAST } from "@quorate/host";
 import { type Account, NO_NEW_PRIVILEGES } from "@quorate/runtime";
@@ -18,6 +19,13 @@ export interface RelayOrder extends MigrationRelay {
   readonly account: Account | undefined;
   /** The number of the VM whose taps must forward before the target takes its memory. */
   readonly vmNumber?: number | undefined;
+  readonly disks?: DisksOrder | undefined;
+}
+
+/** Makes a relay carry the disks instead of the memory. The limit is for all connections together. */
+export interface DisksOrder {
+  readonly connections: number;
+  readonly bandwidthMibPerS?: number | undefined;
 }
 
 /** What a relay prints when it gives up. */
@@ -33,11 +41,18 @@ export interface Relay {
   readonly user: number;
   /** Why the relay has ended by itself. The message is empty if it has not. */
   failure(): RelayFailure;
+  /** How much the source's relay for the disks has sent, as of a moment ago. */
+  sentBytes(): number;
   close(): void;
 }
 
 const only = (value: number): Range => ({ first: value, last: value });
 const ownUser = () => only(process.getuid?.() ?? 0);
+const qemuUsers = () => [
+  ownUser(),
+  only(libvirtAccount().user),
+  { first: VM_USER_FIRST, last: VM_USER_LAST },
+];
 
 /** The loopback address is random, because two targets may choose the same port. */
 export function newMigrationRelay(address: string): MigrationRelay {
@@ -49,14 +64,28 @@ export function startTargetRelay(
   relay: MigrationRelay,
   account?: Account,
   vmNumber?: number,
+  disks?: DisksOrder,
 ): Promise<Relay> {
-  const users = [ownUser(), only(libvirtAccount().user), { first: VM_USER_FIRST, last: VM_USER_LAST }];
-  return start({ ...relay, role: "target", ports: MIGRATION_PORTS, users, account, vmNumber });
+  return start({
+    ...relay,
+    role: "target",
+    ports: MIGRATION_PORTS,
+    users: qemuUsers(),
+    account,
+    vmNumber,
+    disks,
+  });
 }
 
-/** libvirt's daemon opens the connection, and hands it to QEMU. */
-export function startSourceRelay(relay: MigrationRelay, port: number, account?: Account): Promise<Relay> {
-  return start({ ...relay, role: "source", ports: only(port), users: [ownUser()], account });
+/** libvirt's daemon opens the connection for the memory, and hands it to QEMU. QEMU opens those for the disks. */
+export function startSourceRelay(
+  relay: MigrationRelay,
+  port: number,
+  account?: Account,
+  disks?: DisksOrder,
+): Promise<Relay> {
+  const users = disks === undefined ? [ownUser()] : qemuUsers();
+  return start({ ...relay, role: "source", ports: only(port), users, account, disks });
 }
 
 function readFailure(printed: string): RelayFailure {
@@ -93,8 +122,17 @@ function start(order: RelayOrder): Promise<Relay> {
       );
     };
     child.on("error", ({ message }) => refuse(message)).on("close", () => refuse(failure().message));
-    child.stdout.once("data", (line) =>
-      resolve({ port: Number(String(line)), user, failure, close: () => child.kill("SIGKILL") }),
-    );
+    const lines = createInterface({ input: child.stdout });
+    lines.once("line", (port) => {
+      let sent = 0;
+      lines.on("line", (bytes) => (sent = Number(bytes)));
+      resolve({
+        port: Number(port),
+        user,
+        failure,
+        sentBytes: () => sent,
+        close: () => child.kill("SIGKILL"),
+      });
+    });
   });
 }

@@ -6,15 +6,16 @@ import { join } from "node:path";
 import {
   type MigrationRelay,
   type NodeId,
+  type PlacementName,
   QuorateError,
   RETRY_HINTS,
   vmSubject,
   type VmTunnel,
   VmTunnelSchema,
 } from "@quorate/contracts";
-import type { Account, Bus, BusSubscription, ServiceContext } from "@quorate/runtime";
+import type { Account, Bus, BusSubscription, RequestBody, ServiceContext } from "@quorate/runtime";
 import { nextFreePort } from "./ports.ts";
-import { type Relay, startSourceRelay, startTargetRelay } from "./relay.ts";
+import { type DisksOrder, type Relay, startSourceRelay, startTargetRelay } from "./relay.ts";
 
 /** libvirt's root-only sockets, in the order that its clients use. Beside virtqemud, the second is only a proxy's. */
 const LIBVIRT_SOCKETS = ["/run/libvirt/virtqemud-sock", "/run/libvirt/libvirt-sock"];
@@ -35,15 +36,28 @@ export interface Tunnel {
   readonly path: string;
   /** Null if the memory travels unencrypted. */
   readonly relay: Relay | null;
+  /** The relay for the disks, if they go along. */
+  readonly disksRelay: Relay | null;
   /** The target's port for the memory. */
   readonly port: number;
   close(): Promise<void>;
 }
 
+export interface Arrivals {
+  /** Whether a master has ordered this host to receive that VM from that node. */
+  expects(vm: string, from: NodeId): boolean;
+  /** Lets only `user` reach QEMU's port for the disks. Throws QuorateError unless this host has prepared their files. */
+  admitDisks(
+    vm: string,
+    placement: PlacementName,
+    to: { address: string; port: number; user: number },
+  ): Promise<void>;
+}
+
 interface Channel {
   readonly socket: Socket;
   readonly peer: NodeId;
-  readonly relay: Relay | null;
+  readonly relays: readonly Relay[];
   readonly timer: NodeJS.Timeout;
   sent: number;
   received: number;
@@ -58,27 +72,24 @@ export class MigrationTunnels {
   readonly #bus: Bus;
   readonly #directory: string;
   readonly #relayUser: Account | undefined;
-  readonly #expects: (vm: string, from: NodeId) => boolean;
+  readonly #arrivals: Arrivals;
   readonly #libvirtSockets: readonly string[];
   readonly #channels = new Map<string, Channel>();
   /** The ids of the outgoing tunnels, by VM. */
   readonly #leaving = new Map<string, string>();
   readonly #subscriptions: readonly BusSubscription[];
 
-  /**
-   * `runDir` holds the sockets and must be visible to this host's libvirt, which a container's /tmp may not be.
-   * `expects` returns whether a master has ordered this host to receive that VM from that node.
-   */
+  /** `runDir` holds the sockets and must be visible to this host's libvirt, which a container's /tmp may not be. */
   constructor(
     bus: Bus,
     { runDir, users }: Pick<ServiceContext, "runDir" | "users">,
-    expects: (vm: string, from: NodeId) => boolean,
+    arrivals: Arrivals,
     libvirtSockets: readonly string[] = LIBVIRT_SOCKETS,
   ) {
     this.#bus = bus;
     this.#directory = runDir;
     this.#relayUser = users?.relay;
-    this.#expects = expects;
+    this.#arrivals = arrivals;
     this.#libvirtSockets = libvirtSockets;
     this.#subscriptions = [
       bus.serve("failover-actuator", "machine-receive", (body) => this.#receive(body)),
@@ -89,12 +100,19 @@ export class MigrationTunnels {
   }
 
   /** Throws QuorateError if the node refuses or does not answer. */
-  async open(vm: string, to: NodeId, encryption?: MigrationRelay, vmNumber?: number): Promise<Tunnel> {
+  async open(
+    vm: string,
+    to: NodeId,
+    encryption?: MigrationRelay,
+    vmNumber?: number,
+    disks?: DisksOrder & { placement: PlacementName },
+  ): Promise<Tunnel> {
     const id = randomUUID();
     const withdraw = () => this.#send(to, { id, from: this.#bus.nodeId, number: 0, data: null });
     let relay: Relay | null = null;
+    let disksRelay: Relay | null = null;
     try {
-      const body = { vm, id, from: this.#bus.nodeId, relay: encryption, vmNumber };
+      const body = { vm, id, from: this.#bus.nodeId, relay: encryption, vmNumber, disks };
       const answer = await this.#bus.request(
         "failover-actuator",
         "machine-receive",
@@ -105,33 +123,47 @@ export class MigrationTunnels {
       const port = encryption === undefined ? answer.port : answer.relayPort;
       if (port === undefined) throw noAnswer(to);
       if (encryption !== undefined) relay = await startSourceRelay(encryption, port, this.#relayUser);
-      return await this.#listen({ vm, to, id, relay, port }, withdraw);
+      if (disks !== undefined) {
+        if (encryption === undefined || answer.disksPort === undefined) throw noAnswer(to);
+        disksRelay = await startSourceRelay(encryption, answer.disksPort, this.#relayUser, disks);
+      }
+      return await this.#listen({ vm, to, id, relay, disksRelay, port }, withdraw);
     } catch (error) {
       relay?.close();
+      disksRelay?.close();
       withdraw();
       throw error instanceof QuorateError && error.code === "BUS_UNREACHABLE" ? noAnswer(to) : error;
     }
   }
 
   async #listen(
-    { vm, to, id, relay, port }: { vm: string; to: NodeId; id: string } & Pick<Tunnel, "relay" | "port">,
+    {
+      vm,
+      to,
+      id,
+      relay,
+      disksRelay,
+      port,
+    }: { vm: string; to: NodeId; id: string } & Omit<Tunnel, "path" | "close">,
     withdraw: () => void,
   ): Promise<Tunnel> {
     const directory = await mkdtemp(join(this.#directory, "move-"));
     const path = join(directory, "libvirt");
+    const relays = [relay, disksRelay].filter((each) => each !== null);
     const server = createServer((socket) => {
       // The target has opened a single connection to its libvirt, so only one client is accepted.
       server.close();
-      this.#join(id, socket, to, relay);
+      this.#join(id, socket, to, relays);
     });
     await new Promise<void>((resolve, reject) => server.once("error", reject).listen(path, resolve));
     this.#leaving.set(vm, id);
     return {
       path,
       relay,
+      disksRelay,
       port,
       close: async () => {
-        relay?.close();
+        for (const each of relays) each.close();
         server.close();
         this.#leaving.delete(vm);
         if (this.#channels.has(id)) this.#end(id);
@@ -155,15 +187,9 @@ export class MigrationTunnels {
     for (const id of [...this.#channels.keys()]) this.#end(id);
   }
 
-  async #receive(body: {
-    vm: string;
-    id: string;
-    from: NodeId;
-    relay?: MigrationRelay | undefined;
-    vmNumber?: number | undefined;
-  }): Promise<{ relayPort: number } | { port: number }> {
+  async #receive(body: RequestBody<"failover-actuator", "machine-receive">) {
     const { vm, id, from } = body;
-    if (!this.#expects(vm, from)) {
+    if (!this.#arrivals.expects(vm, from)) {
       throw new QuorateError(
         "MACHINE_BUSY",
         `Node ${this.#bus.nodeId} does not expect ${vm} from node ${from}.`,
@@ -175,14 +201,41 @@ export class MigrationTunnels {
       const hint = "Check it with `virsh list` on that host: libvirt's daemon must run.";
       throw new QuorateError("HYPERVISOR_DOWN", `Libvirt does not answer on node ${this.#bus.nodeId}.`, hint);
     }
-    const relay =
-      body.relay === undefined ? null : await startTargetRelay(body.relay, this.#relayUser, body.vmNumber);
-    this.#join(id, connect(path), from, relay);
+    const relays = await this.#startRelays(body);
+    this.#join(id, connect(path), from, relays);
     setTimeout(() => this.#channels.get(id)?.received === 0 && this.#end(id), UNUSED_LIMIT_MS).unref();
-    return relay === null ? { port: await nextFreePort() } : { relayPort: relay.port };
+    const [memory, disks] = relays;
+    return memory === undefined
+      ? { port: await nextFreePort() }
+      : { relayPort: memory.port, disksPort: disks?.port };
   }
 
-  #join(id: string, socket: Socket, peer: NodeId, relay: Relay | null): void {
+  /** Returns the target's relays for the memory and for the disks, as far as they are wanted. */
+  async #startRelays({
+    vm,
+    relay,
+    vmNumber,
+    disks,
+  }: RequestBody<"failover-actuator", "machine-receive">): Promise<Relay[]> {
+    if (relay === undefined) return [];
+    const relays = [await startTargetRelay(relay, this.#relayUser, vmNumber)];
+    if (disks === undefined) return relays;
+    try {
+      const started = await startTargetRelay(relay, this.#relayUser, undefined, disks);
+      relays.push(started);
+      await this.#arrivals.admitDisks(vm, disks.placement, {
+        address: relay.loopback,
+        port: started.port,
+        user: started.user,
+      });
+      return relays;
+    } catch (error) {
+      for (const each of relays) each.close();
+      throw error;
+    }
+  }
+
+  #join(id: string, socket: Socket, peer: NodeId, relays: readonly Relay[]): void {
     const pass = (data: string) => {
       const message = { id, from: this.#bus.nodeId, number: channel.sent, data };
       channel.sent += 1;
@@ -190,7 +243,7 @@ export class MigrationTunnels {
     };
     // No keepalive is sent before the source has sent data, because until then the source has no channel.
     const timer = setInterval(() => channel.sent + channel.received > 0 && pass(""), KEEPALIVE_MS);
-    const channel: Channel = { socket, peer, relay, timer, sent: 0, received: 0 };
+    const channel: Channel = { socket, peer, relays, timer, sent: 0, received: 0 };
     this.#channels.set(id, channel);
     socket.on("data", (data) => pass(data.toString("base64")));
     // The error is not reported, because libvirt's own message is more useful.
@@ -215,7 +268,7 @@ export class MigrationTunnels {
     if (channel === undefined) return;
     this.#channels.delete(id);
     clearInterval(channel.timer);
-    channel.relay?.close();
+    for (const relay of channel.relays) relay.close();
     // Data that was already received is still flushed to the socket.
     channel.socket.end(() => channel.socket.destroy());
     this.#send(channel.peer, { id, from: this.#bus.nodeId, number: channel.sent, data: null });

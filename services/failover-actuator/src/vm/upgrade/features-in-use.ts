@@ -13,12 +13,16 @@ import type { Inventory } from "@quorate/core-vm";
 
 type Rules = Pick<VmsConfig, "rules"> | undefined;
 
-export function featuresInUse(inventory: Pick<Inventory, "all">, machines: Rules): FeatureInUse[] {
+export function featuresInUse(
+  inventory: Pick<Inventory, "all" | "reports">,
+  machines: Rules,
+): FeatureInUse[] {
   return [
     ...shutdownGraceInUse(machines),
     ...doubtsInUse(inventory),
     ...namesInUse(inventory),
     ...sharedFilesInUse(inventory),
+    ...diskMovesInUse(inventory),
   ];
 }
 
@@ -75,4 +79,17 @@ function sharedFilesInUse(inventory: Pick<Inventory, "all">): FeatureInUse[] {
       message: `${vm} was adopted in a shared_mount, and still runs as libvirt's user.`,
       remedy: `Restart it: quorate vm restart ${quotedForShell(vm)}`,
     }));
+}
+
+/** 1.1.0 would start such a VM from the images that it has left, and would delete no leftovers (ADR 117). */
+function diskMovesInUse({ reports }: Pick<Inventory, "reports">): FeatureInUse[] {
+  const vms = reports.flatMap(({ diskArrivals = [], records }) => [
+    ...diskArrivals,
+    ...records.flatMap(({ vm, released }) => (released?.disks === undefined ? [] : vm)),
+  ]);
+  return [...new Set(vms)].map((vm) => ({
+    feature: SAFE_DEFAULTS,
+    message: `A move of ${vm} with its disks has not ended yet.`,
+    remedy: `Wait for its end, which needs both hosts. See: quorate vm show ${quotedForShell(vm)}`,
+  }));
 }

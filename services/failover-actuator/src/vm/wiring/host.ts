@@ -1,7 +1,7 @@
 import type { NodeId } from "@quorate/contracts";
 import type { VmsLoop, VmsSettings } from "@quorate/core-vm";
 import { HostStorage, type Hypervisor, type StorageProbe, type VmGate } from "@quorate/host";
-import type { DiskHolds, DiskPresence } from "@quorate/host/resources";
+import type { DiskFiles, DiskHolds, DiskPresence } from "@quorate/host/resources";
 import { monotonicUs } from "@quorate/runtime";
 import type { VmDrivers } from "../../drivers.ts";
 import { ConfiguredWatchdog } from "../fencing/configured-watchdog.ts";
@@ -13,6 +13,7 @@ import { isActive } from "../inventory/record-reconciler.ts";
 import type { RecordStore } from "../inventory/record-store.ts";
 import { Replicas } from "../inventory/replicas.ts";
 import { Blockers } from "../migration/blockers.ts";
+import { DiskMoves } from "../migration/disk-moves.ts";
 import { Migrations } from "../migration/migrations.ts";
 import { Processors } from "../migration/processors.ts";
 import { MigrationTunnels } from "../migration/tunnel.ts";
@@ -39,6 +40,8 @@ export interface HostParts {
   readonly processors: Processors;
   readonly blockers: Blockers;
   readonly migrations: Migrations;
+  readonly diskFiles: DiskFiles;
+  readonly diskMoves: DiskMoves;
 }
 
 interface Later {
@@ -86,9 +89,20 @@ export function createHostParts(
     nowMs: () => monotonicUs() / 1000,
   });
 
-  const tunnels = new MigrationTunnels(bus, context, (vm, from) => {
-    const order = later().vmLoop.host.orders[vm]?.order;
-    return order?.kind === "incoming" && order.from === from;
+  const diskFiles = drivers.diskFiles();
+  const diskMoves = new DiskMoves({
+    bus,
+    files: diskFiles,
+    hypervisor,
+    definitions,
+    host: () => later().vmLoop.host,
+  });
+  const tunnels = new MigrationTunnels(bus, context, {
+    expects: (vm, from) => {
+      const order = later().vmLoop.host.orders[vm]?.order;
+      return order?.kind === "incoming" && order.from === from;
+    },
+    admitDisks: (vm, placement, to) => diskMoves.admit(vm, placement, to),
   });
   const reportOf = (other: NodeId) => later().vmLoop.cluster.reports[other];
   const processors = new Processors({
@@ -102,6 +116,7 @@ export function createHostParts(
     hypervisor,
     definitions,
     tunnels,
+    diskMoves,
     logReason,
     runDir: context.runDir,
     storage,
@@ -135,6 +150,8 @@ export function createHostParts(
       logFailure(error, "what blocks live migrations is not known"),
     ),
     migrations,
+    diskFiles,
+    diskMoves,
   };
 }
 

@@ -43,6 +43,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
       devices: await describeDevices(components, vm),
     })),
     ...serveCommands(bus, components),
+    ...components.diskMoves.serve(),
     ...serveOffers(bus, components),
     ...serveFenceTest(bus, components),
     ...serveReplication(bus, components),

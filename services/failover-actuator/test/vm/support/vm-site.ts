@@ -36,6 +36,7 @@ import {
   FakeWatchdogDevice,
 } from "@quorate/host/fakes";
 import {
+  DiskFiles,
   DiskHolds,
   DiskPresence,
   FirmwareDisk,
@@ -240,6 +241,7 @@ export class VmHost {
       powerDevice: (config: PowerDeviceConfig) => createFenceAgent({ nowUs: monotonicUs }, config),
       firmwareDisk: () => this.firmwareDisk,
       qemuImgWrapper: () => new QemuImgWrapper({ nowUs: monotonicUs }, { runDir: "/run", root: this.root }),
+      diskFiles: () => new DiskFiles({ nowUs: monotonicUs }),
       diskPresence: () => new DiskPresence({ nowUs: monotonicUs }),
       daemonTest: () => async () => ({ outcome: "runs", failures: {} }) as const,
       startGuard: () => this.startGuard,

@@ -1,0 +1,216 @@
+/** `vm move --with-disks`: where each file goes, and what stands in the way (ADR 117). */
+import {
+  hasSafeDefaults,
+  lackText,
+  MEDIUM_LIMIT_BYTES,
+  type MovedFiles,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+  type SourceFiles,
+  type TargetPlace,
+  type VmId,
+  type UnmetRequirement,
+  type VmCommandOf,
+  type VmReport,
+} from "@quorate/contracts";
+import type { StoredRecord } from "../cluster/cluster-vms.ts";
+import { runsOnLocalDisk } from "../placement.ts";
+import { beingMoved } from "./move.ts";
+
+export interface DiskMoveRequest {
+  readonly vm: VmId;
+  readonly from: NodeId;
+  readonly to: NodeId;
+  readonly directory?: string | undefined;
+}
+
+const MIB = 2 ** 20;
+/** The guest writes during the move, and the other guests of the target must not be paused for lack of space. */
+const RESERVE = { part: 0.05, mostBytes: 1024 * MIB };
+
+const NOT_LOCAL = {
+  shared: "on shared storage there, and disks can only be moved to a host's own",
+  memory: "in the memory of that host, and would lose the disks at a reboot",
+};
+
+function refusal({ vm, to }: Pick<DiskMoveRequest, "vm" | "to">, why: string, hint: string): QuorateError {
+  return new QuorateError("MIGRATION_REFUSED", `${vm} is not moved to node ${to}: ${why}.`, hint);
+}
+
+/** Returns null if the command is an ordinary move. Throws QuorateError for what needs no look at the files. */
+export function diskMoveRequest(
+  { nodes, reports }: { nodes: readonly NodeId[]; reports: Readonly<Record<NodeId, VmReport>> },
+  stored: StoredRecord | undefined,
+  request: Omit<VmCommandOf<"move">, "kind">,
+): DiskMoveRequest | null {
+  const { vm, to, withDisks } = request;
+  if (withDisks === undefined || stored === undefined) return null;
+  const { node: from, record } = stored;
+  const [name, { directory }] = [quotedForShell(vm), withDisks];
+  if (!runsOnLocalDisk(record)) {
+    if (directory === undefined) return null;
+    throw refusal(
+      request,
+      `it has no local disk to put into ${directory}`,
+      `Move it without: quorate vm move ${name} ${to}`,
+    );
+  }
+  if (from === to) {
+    if (directory === undefined) return null;
+    throw refusal(
+      request,
+      "it is there already, and its disks move only together with it",
+      "Name another node.",
+    );
+  }
+  if (record.released !== null || record.wanted !== "running")
+    throw refusal(
+      request,
+      "only a running VM can take its disks along",
+      `Start it first: quorate vm start ${name}`,
+    );
+  // A master with 1.1.0 would start the VM from the images that it has left.
+  const older = nodes.find((node) => !hasSafeDefaults(reports[node]));
+  if (older !== undefined) {
+    const why = `node ${older} has not reported that it runs a version which can move disks`;
+    throw refusal(request, why, "Upgrade that host, or bring it back. See: quorate status -v");
+  }
+  if (record.move === "restart") {
+    const why = "its policy allows no live migration, and only that takes disks along";
+    throw refusal(request, why, `Allow it: quorate vm policy ${name} --move live`);
+  }
+  const moving = reports[from]?.copies.find((each) => each.vm === vm)?.migration;
+  if (moving !== undefined) throw beingMoved(vm, moving.to);
+  const isBusy = ({ diskArrivals, records }: VmReport) =>
+    diskArrivals?.includes(vm) === true ||
+    records.some((each) => each.vm === vm && each.released?.disks !== undefined);
+  const target = reports[to];
+  if (target !== undefined && isBusy(target))
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      `Node ${to} has not yet deleted the files of an earlier move of ${vm}.`,
+      "Try again in a moment. If this lasts, see there: quorate status",
+    );
+  return { vm, from, to, directory };
+}
+
+function pathIn(directory: string | undefined, path: string): string {
+  return directory === undefined ? path : directory.replace(/\/*$/, "") + path.slice(path.lastIndexOf("/"));
+}
+
+const directoryOf = (path: string) => path.slice(0, Math.max(1, path.lastIndexOf("/")));
+const mibOf = (bytes: number) => Math.ceil(bytes / MIB);
+
+/** The paths about which the target is asked. Throws QuorateError for what the move cannot carry. */
+export function pathsToAsk(
+  { images, media, obstacles }: SourceFiles,
+  request: DiskMoveRequest,
+): { path: string; mediumBytes?: number }[] {
+  const [obstacle] = obstacles;
+  if (obstacle !== undefined) throw refusal(request, obstacle.why, obstacle.hint);
+  const { directory } = request;
+  return [
+    ...images.map(({ from }) => ({ path: pathIn(directory, from) })),
+    ...media.flatMap(({ from, sizeBytes }) =>
+      [...new Set([from, pathIn(directory, from)])].map((path) => ({ path, mediumBytes: sizeBytes })),
+    ),
+  ];
+}
+
+/** Throws QuorateError. */
+export function planDiskMove(
+  source: SourceFiles,
+  places: readonly TargetPlace[],
+  request: DiskMoveRequest,
+): { files: MovedFiles; effects: string[] } {
+  const { vm, from, to, directory } = request;
+  const images = source.images.map((image) => ({ ...image, to: pathIn(directory, image.from) }));
+  const media = source.media.map((medium) => {
+    const path = pathIn(directory, medium.from);
+    const same = places.find(
+      (each) => [medium.from, path].includes(each.path) && each.sha256 === medium.sha256,
+    );
+    return { ...medium, to: same?.path ?? path, isCopied: same === undefined };
+  });
+  const copied = media.filter(({ isCopied }) => isCopied);
+  const large = copied.find(({ sizeBytes }) => sizeBytes > MEDIUM_LIMIT_BYTES);
+  if (large !== undefined)
+    throw refusal(
+      request,
+      `that host lacks its medium ${large.from}, and only media of up to ${MEDIUM_LIMIT_BYTES / MIB} MiB are copied`,
+      `Copy the file to ${large.to} there, or eject it on node ${from}: virsh change-media ${quotedForShell(vm)} ${large.target} --eject`,
+    );
+  refuseUnfitPlaces(
+    [...images, ...copied.map((medium) => ({ ...medium, usedBytes: medium.sizeBytes }))],
+    places,
+    request,
+  );
+  const effects = [
+    `${vm} is live-migrated from node ${from} to node ${to} with its disks.`,
+    ...images.map(
+      (image) =>
+        `Disk ${image.target}, with ${mibOf(image.usedBytes)} MiB of data, becomes ${image.to} there. Afterwards ${image.from} is deleted on node ${from}.`,
+    ),
+    ...media.map(({ target, to: path, isCopied }) =>
+      isCopied
+        ? `The medium in ${target} is copied to ${path}.`
+        : `The medium in ${target} is on node ${to} already, as ${path}.`,
+    ),
+  ];
+  return { files: { images, media }, effects };
+}
+
+/** The target becomes the only host that can start the VM, so it must also have what only a start needs. Throws QuorateError. */
+export function refuseLackingTarget([lack]: readonly UnmetRequirement[], request: DiskMoveRequest): void {
+  if (lack !== undefined) throw refusal(request, lackText(lack), lack.remedy);
+}
+
+function refuseUnfitPlaces(
+  files: readonly { to: string; usedBytes: number }[],
+  places: readonly TargetPlace[],
+  request: DiskMoveRequest,
+): void {
+  const elsewhere = `quorate vm move ${quotedForShell(request.vm)} ${request.to} --with-disks DIRECTORY`;
+  const neededBytes = new Map<string, number>();
+  for (const [index, { to: path, usedBytes }] of files.entries()) {
+    const { exists = false, fileSystem = null } = places.find((each) => each.path === path) ?? {};
+    const directory = directoryOf(path);
+    if (files.findIndex((each) => each.to === path) < index)
+      throw refusal(
+        request,
+        `two of its files would both be ${path}`,
+        "Leave the directory out, or eject one of the media.",
+      );
+    if (fileSystem === null)
+      throw refusal(
+        request,
+        `that host has no directory ${directory}`,
+        `Create it there: mkdir -p ${quotedForShell(directory)}`,
+      );
+    if (fileSystem.kind !== "local")
+      throw refusal(
+        request,
+        `${directory} is ${NOT_LOCAL[fileSystem.kind]}`,
+        `Name a local directory: ${elsewhere}`,
+      );
+    if (exists)
+      throw refusal(
+        request,
+        `${path} exists there, and is not overwritten`,
+        `Move that file away, or name another directory: ${elsewhere}`,
+      );
+    const { device, totalBytes } = fileSystem;
+    const reserveBytes = Math.min(RESERVE.mostBytes, RESERVE.part * totalBytes);
+    neededBytes.set(device, (neededBytes.get(device) ?? reserveBytes) + usedBytes);
+  }
+  for (const { path, fileSystem } of places.filter((each) => files.some(({ to }) => to === each.path))) {
+    const needed = neededBytes.get(fileSystem?.device ?? "") ?? 0;
+    if (fileSystem === null || needed <= fileSystem.freeBytes) continue;
+    throw refusal(
+      request,
+      `it needs ${mibOf(needed)} MiB in ${directoryOf(path)} there, including a reserve, and ${Math.floor(fileSystem.freeBytes / MIB)} MiB are free`,
+      `Free some space, or name another directory: ${elsewhere}`,
+    );
+  }
+}

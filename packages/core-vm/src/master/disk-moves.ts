@@ -1,0 +1,42 @@
+/** The master's part in a move with disks (ADR 117). */
+import type { NodeId, VmOrder, VmRecord } from "@quorate/contracts";
+import type { StoredRecord } from "../cluster/cluster-vms.ts";
+import { desiredOf } from "../desired.ts";
+import { samePlacement } from "../placement.ts";
+import { holdsNone, isRemoved, newestRecord, reportOf } from "./queries.ts";
+import { block, type RelocatorContext } from "./state.ts";
+
+/** The VM as the checks for its move are to see it: its disks bind it to no host, and it is never restarted. */
+export function withDisksAlong({ node, record }: StoredRecord): StoredRecord {
+  const started = record.started && { ...record.started, hasLocalDisk: false };
+  return { node, record: { ...record, storage: "shared", move: "live", started } };
+}
+
+/**
+ * Whether the newest known record is that of a source which has handed the disks over, while the target may have claimed
+ * them. No fence answers that. Only the target can, by having deleted its files.
+ */
+export function waitsForDiskTarget(context: RelocatorContext, { vm, released }: VmRecord): boolean {
+  if (released?.disks === undefined) return false;
+  const { from, to } = released.disks;
+  if (isRemoved(context, to)) return false;
+  if (holdsNone(context, to, vm) && reportOf(context, to)?.diskArrivals?.includes(vm) !== true) return false;
+  const message = `${vm} was just moving to node ${to} with its disks, and may have run there, so it waits for that host. If that host is removed from the cluster, the VM starts from its older disks on node ${from}.`;
+  block(context, vm, "VM_LOCAL_STORAGE", message, to);
+  return true;
+}
+
+/** The order for a host whose record names the images that a VM has left there. It keeps that record until they are deleted. */
+export function formerHostOrder(
+  context: RelocatorContext,
+  node: NodeId,
+  { vm, released }: VmRecord,
+): VmOrder | null {
+  const committed = desiredOf(context.state.cluster.desired?.vms ?? {}, vm)?.record;
+  const left = committed?.disksLeft?.find((each) => each.node === node);
+  if (left === undefined || !samePlacement(left.to, released?.to)) return null;
+  // The VM was forgotten since, and its successor is defined on those images.
+  if (newestRecord(context, vm)?.node === node) return null;
+  const owner = context.masterState.table[vm]?.state.owner ?? null;
+  return { kind: "destroy", vm, owner, forget: false, disksLeftTo: left.to };
+}

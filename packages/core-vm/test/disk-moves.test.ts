@@ -1,0 +1,133 @@
+import { type SourceFiles, type TargetPlace, VM_FEATURES, type VmRecord } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
+import { describe, expect, it } from "vitest";
+import { addSample, beginHistory, stallOf } from "../src/agent/migration-progress.ts";
+import { diskMoveRequest, pathsToAsk, planDiskMove } from "../src/index.ts";
+import { CASES } from "./support/disk-move-cases.ts";
+import { emptyReport, record } from "./support/master-bench.ts";
+
+const [MIB, GIB] = [2 ** 20, 2 ** 30];
+
+describe("a move with disks", () => {
+  it.each(Object.entries(CASES))("%s", (_rule, holds) => {
+    expect(holds()).toBe(true);
+  });
+
+  it("has no time limit while the target lacks ever less, and is given up if the guest writes as fast", () => {
+    const endAfter = (lacking: readonly number[]) =>
+      stallOf(
+        lacking.reduce(
+          (history, differingMib, minute) => {
+            const memory = {
+              totalMib: 0,
+              remainingMib: 0,
+              sentMib: 0,
+              sentMibPerS: 0,
+              dirtyMibPerS: 0,
+              throttlePercent: 0,
+            };
+            const disks = { totalMib: 90, sentMib: 100 * minute, differingMib };
+            return addSample(history, { ...memory, elapsedMs: 0, round: 0, disks }, minute * 60e6);
+          },
+          beginHistory(0, 512),
+        ),
+      ).atUs / 60e6;
+    expect([endAfter([90, 80, 70, 60]), endAfter([90, 80, 85, 80])]).toEqual([13, 11]);
+  });
+});
+
+describe("the request for it", () => {
+  const reports = Object.fromEntries(
+    [1, 2].map((node) => [node, { ...emptyReport(node), features: [...VM_FEATURES] }]),
+  );
+  const ask = (change: Partial<VmRecord>, withDisks: { directory?: string } = {}, nodes = [1, 2]) =>
+    diskMoveRequest(
+      { nodes, reports },
+      { node: 1, record: record({ storage: "local", ...change }) },
+      { vm: "a", to: 2, withDisks },
+    );
+
+  it("is an ordinary move for a VM on shared storage, unless it names a directory", () => {
+    expect([ask({}), ask({ storage: "shared" })]).toEqual([{ vm: "a", from: 1, to: 2 }, null]);
+    expect(() => ask({ storage: "shared" }, { directory: "/big" })).toThrow(
+      mentioning("no local disk", "/big"),
+    );
+  });
+
+  it("is refused for a stopped VM, for the policy restart, and beside a host of unknown version", () => {
+    expect(() => ask({ released: { to: null } })).toThrow(mentioning("running"));
+    expect(() => ask({ move: "restart" })).toThrow(mentioning("policy"));
+    expect(() => ask({}, {}, [1, 2, 3])).toThrow(mentioning("node 3"));
+  });
+});
+
+describe("its plan", () => {
+  const image = { fileId: "1", format: "qcow2", sizeBytes: 40 * GIB, usedBytes: 4 * GIB } as const;
+  const source: SourceFiles = {
+    images: [
+      { ...image, target: "vda", from: "/images/a.qcow2" },
+      { ...image, target: "vdb", from: "/data/b.qcow2" },
+    ],
+    media: [{ target: "sda", from: "/images/seed.iso", sizeBytes: MIB, sha256: "seed" }],
+    obstacles: [],
+  };
+  const fileSystem = { device: "8", kind: "local", freeBytes: 10 * GIB, totalBytes: 100 * GIB } as const;
+
+  function plan(
+    directory: string | undefined,
+    found: (path: string) => Partial<TargetPlace> = () => ({}),
+    files = source,
+  ) {
+    const request = { vm: "a", from: 1, to: 2, directory };
+    const places = pathsToAsk(files, request).map(({ path }) => ({
+      path,
+      exists: false,
+      fileSystem,
+      ...found(path),
+    }));
+    const { images, media } = planDiskMove(files, places, request).files;
+    return [
+      ...images.map(({ to }) => to),
+      ...media.map(({ to, isCopied }) => (isCopied ? to : `reused ${to}`)),
+    ];
+  }
+  const only = (wanted: string, place: Partial<TargetPlace>) => (path: string) =>
+    path === wanted ? place : {};
+
+  it("keeps the paths, or puts all files into the directory", () => {
+    expect(plan(undefined)).toEqual(["/images/a.qcow2", "/data/b.qcow2", "/images/seed.iso"]);
+    expect(plan("/big/")).toEqual(["/big/a.qcow2", "/big/b.qcow2", "/big/seed.iso"]);
+  });
+
+  it("reuses a medium only if it has the same checksum", () => {
+    const having = (sha256: string) => only("/images/seed.iso", { exists: true, sha256 });
+    expect(plan("/big", having("seed")).at(-1)).toBe("reused /images/seed.iso");
+    expect(plan("/big", having("other")).at(-1)).toBe("/big/seed.iso");
+    expect(() => plan(undefined, having("other"))).toThrow(mentioning("/images/seed.iso", "exists"));
+  });
+
+  it("adds up the disks that share a file system, and leaves a reserve", () => {
+    const tight = { ...fileSystem, freeBytes: 8.5 * GIB };
+    expect(() => plan(undefined, () => ({ fileSystem: tight }))).toThrow(mentioning(9217, 8704));
+    expect(plan(undefined, (path) => ({ fileSystem: { ...tight, device: path } }))).toHaveLength(3);
+  });
+
+  it.each([
+    ["exists", { exists: true }],
+    ["no directory /data", { fileSystem: null }],
+    ["shared storage", { fileSystem: { ...fileSystem, kind: "shared" } }],
+    ["memory", { fileSystem: { ...fileSystem, kind: "memory" } }],
+  ] as const)("refuses a place: %s", (why, place) => {
+    expect(() => plan(undefined, only("/data/b.qcow2", place))).toThrow(mentioning(why));
+  });
+
+  it("refuses two files of one name, a large medium, and what the source objects to", () => {
+    const refused = (change: Partial<SourceFiles>) => () => plan("/big", undefined, { ...source, ...change });
+    const medium = { target: "sda", from: "/isos/a.qcow2", sizeBytes: MIB, sha256: "" };
+    expect(refused({ media: [medium] })).toThrow(mentioning("both", "/big/a.qcow2"));
+    expect(refused({ media: [{ ...medium, sizeBytes: GIB }] })).toThrow(
+      mentioning("/isos/a.qcow2", "64 MiB"),
+    );
+    expect(refused({ obstacles: [{ why: "it has snapshots", hint: "" }] })).toThrow(mentioning("snapshots"));
+  });
+});

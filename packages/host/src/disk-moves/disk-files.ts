@@ -1,0 +1,228 @@
+/** The files of a move with disks, on its source and on its target (ADR 117). Child processes touch them, because a disk may hang. */
+import { posix } from "node:path";
+import {
+  createdPaths,
+  type DiskArrival,
+  FILE_SURVEY_LIMIT_MS,
+  type MovedFiles,
+  type PlacementName,
+  QuorateError,
+  quotedForShell,
+  type SourceFiles,
+  type TargetPlace,
+} from "@quorate/contracts";
+import { z } from "zod";
+import { isBelow } from "../definition/read-disks.ts";
+import type { HostContext } from "../tools/host-context.ts";
+import { inHostMounts } from "../tools/host-mounts.ts";
+import { runTool, runToolOrThrow } from "../tools/run-tool.ts";
+import { copyHint, localFilesOf, type Obstacle, type RunningFiles } from "./moved-definitions.ts";
+
+const OPTIONS = { timeoutMs: FILE_SURVEY_LIMIT_MS, ownGroup: true, isLowPriority: true } as const;
+const FILE_ID = "%i-%W";
+/** In base64, a part fits into one message on the bus. */
+const PART_BYTES = 384 * 1024;
+const SHARED_TYPES = /^(nfs|cifs|smb|ceph|gfs|ocfs|lustre|gpfs)/;
+
+/** `ln` replaces no file. The marker stays as a second name, and proves which file the move has created. */
+const PUBLISH = 'chown -- "$3" "$1"; sync -- "$1" "${1%/*}/"; ln -T -- "$1" "$2"; sync -- "${1%/*}/"';
+const DISCARD = 'if [ "$1" -ef "$2" ]; then rm -- "$2"; sync -- "${1%/*}/"; fi';
+const DELETE = `if [ "$(stat -c ${FILE_ID} -- "$1" 2>/dev/null)" = "$2" ]; then rm -- "$1"; sync -- "\${1%/*}/"; fi`;
+
+const named = z.array(z.object({ name: z.string() })).default([]);
+const InfoSchema = z.object({
+  "virtual-size": z.number(),
+  "cluster-size": z.number().optional(),
+  encrypted: z.boolean().optional(),
+  snapshots: named,
+  "format-specific": z
+    .object({ data: z.object({ "data-file": z.string().optional(), bitmaps: named }) })
+    .optional(),
+});
+const MeasureSchema = z.object({ required: z.number() });
+
+const nameOf = ({ term, number }: PlacementName) => `${term}_${number}`;
+const tableOf = (placement: PlacementName) => `inet quorate_move_${nameOf(placement)}`;
+
+function markerOf(placement: PlacementName, paths: readonly string[], path: string): string {
+  return posix.join(posix.dirname(path), `.quorate-move-${nameOf(placement)}-${paths.indexOf(path)}`);
+}
+
+export class DiskFiles {
+  readonly #context: HostContext;
+  readonly #files: HostContext;
+
+  constructor(context: HostContext) {
+    this.#context = context;
+    this.#files = inHostMounts(context);
+  }
+
+  /** A medium among the `known` ones is not read again. */
+  async survey(running: RunningFiles, known: SourceFiles["media"] = []): Promise<SourceFiles> {
+    const { images, media, obstacles } = localFilesOf(running);
+    const files: SourceFiles = { images: [], media: [], obstacles };
+    for (const image of obstacles.length === 0 ? images : []) {
+      const ask = async (...command: string[]): Promise<unknown> =>
+        JSON.parse(
+          await this.#run(["qemu-img", ...command, "-U", "--output=json", "-f", image.format, image.from]),
+        );
+      const [fileId = "", type] = (await this.#run(["stat", "-c", `${FILE_ID}|%F`, "--", image.from]))
+        .trim()
+        .split("|");
+      const info = InfoSchema.parse(await ask("info"));
+      const obstacle = obstacleOfImage(running.vm, image, type, info);
+      if (obstacle !== null) return { ...files, obstacles: [obstacle] };
+      const { required } = MeasureSchema.parse(await ask("measure", "-O", "qcow2"));
+      const sizes = {
+        sizeBytes: info["virtual-size"],
+        usedBytes: required,
+        clusterBytes: info["cluster-size"],
+      };
+      files.images.push({ ...image, fileId, ...sizes });
+    }
+    for (const medium of obstacles.length === 0 ? media : []) {
+      const sizeBytes = Number(await this.#run(["stat", "-L", "-c", "%s", "--", medium.from]));
+      const same = known.find((each) => each.from === medium.from && each.sizeBytes === sizeBytes);
+      files.media.push({ ...medium, sizeBytes, sha256: same?.sha256 ?? (await this.#checksum(medium.from)) });
+    }
+    return files;
+  }
+
+  async place(
+    path: string,
+    mediumBytes: number | undefined,
+    sharedMounts: readonly string[],
+  ): Promise<TargetPlace> {
+    const stat = async (...options: string[]) => {
+      const { exitCode, output } = await runTool(this.#files, ["stat", ...options], OPTIONS);
+      return exitCode === 0 ? output.trim().split(" ") : null;
+    };
+    const directory = `${posix.dirname(path)}/.`;
+    const exists = (await stat("--", path)) !== null;
+    const isAlike =
+      exists &&
+      mediumBytes !== undefined &&
+      Number((await stat("-L", "-c", "%s", "--", path))?.[0]) === mediumBytes;
+    const file = { path, exists, ...(isAlike && { sha256: await this.#checksum(path) }) };
+    const [device] = (await stat("-c", "%d", "--", directory)) ?? [];
+    const [block, total, free, type = ""] = (await stat("-f", "-c", "%S %b %a %T", "--", directory)) ?? [];
+    if (device === undefined || block === undefined) return { ...file, fileSystem: null };
+    const isShared = SHARED_TYPES.test(type) || isBelow(sharedMounts, path);
+    const kind = isShared ? "shared" : ["tmpfs", "ramfs"].includes(type) ? "memory" : "local";
+    const [freeBytes, totalBytes] = [Number(free) * Number(block), Number(total) * Number(block)];
+    return { ...file, fileSystem: { device, kind, freeBytes, totalBytes } };
+  }
+
+  /** Returns a part of a medium in base64. */
+  readPart(path: string, offset: number): Promise<string> {
+    const script = `dd if="$1" iflag=skip_bytes,fullblock skip="$2" bs=${PART_BYTES} count=1 status=none | base64 -w0`;
+    return this.#shell(script, path, String(offset));
+  }
+
+  /** Creates the empty images and the media, durably. Throws QuorateError if one of the paths is taken. */
+  async create(
+    placement: PlacementName,
+    files: MovedFiles,
+    user: number,
+    fetchPart: (target: string, offset: number) => Promise<string>,
+  ): Promise<void> {
+    const paths = createdPaths(files);
+    for (const { to, format, sizeBytes, clusterBytes } of files.images) {
+      const options =
+        format === "qcow2" && clusterBytes !== undefined ? `-o cluster_size=${clusterBytes}` : "";
+      const script = `umask 077; : >"$1"; qemu-img create -q -f ${format} ${options} "$1" ${sizeBytes}; ${PUBLISH}`;
+      await this.#shell(script, markerOf(placement, paths, to), to, String(user));
+    }
+    for (const { target, to, sizeBytes, sha256 } of files.media.filter(({ isCopied }) => isCopied)) {
+      const marker = markerOf(placement, paths, to);
+      await this.#shell('umask 077; : >"$1"', marker);
+      for (let offset = 0; offset < sizeBytes; offset += PART_BYTES) {
+        const input = await fetchPart(target, offset);
+        await runToolOrThrow(this.#files, ["sh", "-ec", 'base64 -d >>"$1"', "sh", marker], {
+          ...OPTIONS,
+          input,
+        });
+      }
+      if ((await this.#checksum(marker)) !== sha256)
+        throw new QuorateError(
+          "MIGRATION_REFUSED",
+          `The medium in ${target} was changed meanwhile.`,
+          "Try again.",
+        );
+      await this.#shell(PUBLISH, marker, to, String(user));
+    }
+  }
+
+  /** QEMU's NBD server asks for no password, and takes any number of clients. Only this user may reach it until `settle`. */
+  async restrictPort(
+    placement: PlacementName,
+    to: { address: string; port: number; user: number },
+  ): Promise<void> {
+    const rule = `ip daddr ${to.address} tcp dport ${to.port} tcp flags syn meta skuid != ${to.user} reject with tcp reset`;
+    await this.#nft(
+      `table ${tableOf(placement)} {\nchain output {\ntype filter hook output priority 0;\n${rule}\n}\n}`,
+    );
+  }
+
+  async settle({ placement, paths, isKept }: Omit<DiskArrival, "vm">): Promise<void> {
+    for (const path of paths)
+      await this.#shell(`${isKept ? ":" : DISCARD}; rm -f -- "$1"`, markerOf(placement, paths, path), path);
+    await this.#nft(`add table ${tableOf(placement)}\ndelete table ${tableOf(placement)}`);
+  }
+
+  async deleteImages(images: readonly { from: string; fileId: string }[]): Promise<void> {
+    for (const { from, fileId } of images) await this.#shell(DELETE, from, fileId);
+  }
+
+  async #checksum(path: string): Promise<string> {
+    return (await this.#shell('sha256sum <"$1"', path)).slice(0, 64);
+  }
+
+  async #nft(input: string): Promise<void> {
+    await runToolOrThrow(this.#context, ["nft", "-f", "-"], { input: `${input}\n`, isLowPriority: true });
+  }
+
+  #shell(script: string, ...values: string[]): Promise<string> {
+    return this.#run(["sh", "-ec", script, "sh", ...values]);
+  }
+
+  #run(command: readonly string[]): Promise<string> {
+    return runToolOrThrow(this.#files, command, OPTIONS);
+  }
+}
+
+/** libvirt copies only what the guest sees, and the image is deleted afterwards. */
+function obstacleOfImage(
+  vm: string,
+  { target, from }: { target: string; from: string },
+  type: string | undefined,
+  info: z.infer<typeof InfoSchema>,
+): Obstacle | null {
+  const name = quotedForShell(vm);
+  const { bitmaps = [], "data-file": dataFile } = info["format-specific"]?.data ?? {};
+  const list = (all: readonly { name: string }[]) => all.map((each) => each.name).join(", ");
+  if (info.snapshots.length > 0) {
+    const commands = info.snapshots.map(
+      (each) => `virsh snapshot-delete ${name} --snapshotname ${quotedForShell(each.name)}`,
+    );
+    return {
+      why: `disk ${target} has internal snapshots (${list(info.snapshots)}), which a move would lose`,
+      hint: `Delete them on the VM's host, or with qemu-img snapshot -d while it is stopped if libvirt does not list them: ${commands.join("; ")}`,
+    };
+  }
+  if (bitmaps.length > 0)
+    return {
+      why: `disk ${target} has checkpoints for incremental backups (${list(bitmaps)}), which a move would lose`,
+      hint: `Delete them on the VM's host with virsh checkpoint-delete. The next backup is then a full one. See: virsh checkpoint-list ${name}`,
+    };
+  if (info.encrypted === true)
+    return {
+      why: `disk ${target} is encrypted, and its copy would not be`,
+      hint: "Such a VM cannot be moved with its disks.",
+    };
+  if (dataFile !== undefined)
+    return { why: `disk ${target} keeps its data in ${dataFile}`, hint: copyHint(vm, target) };
+  return type === "symbolic link"
+    ? { why: `disk ${target} is a symbolic link (${from})`, hint: copyHint(vm, target) }
+    : null;
+}

@@ -1,0 +1,133 @@
+/** Which files of a VM a move with disks concerns, and the VM's XML on the target (ADR 117). */
+import { type MovedFiles, quotedForShell, type SourceFiles } from "@quorate/contracts";
+import type { Element } from "@xmldom/xmldom";
+import { child, children, layersOf, pathOf, targetOf } from "../definition/disk-layers.ts";
+import { mediumOf } from "../definition/host-differences.ts";
+import { applyResolvedVolumes } from "../definition/libvirt-volumes.ts";
+import { domainText, parseDomain } from "../definition/parse-domain.ts";
+import { isBelow, isHostLocalDisk, readAnyDisks } from "../definition/read-disks.ts";
+import { attribute, devicesOf } from "../definition/xml-elements.ts";
+import type { VmDisk } from "../hypervisor/hypervisor.ts";
+import { restoreDisks, storageOf, withMarksOf } from "../storage/kinds.ts";
+
+export type Obstacle = SourceFiles["obstacles"][number];
+
+export interface RunningFiles {
+  readonly vm: string;
+  readonly live: string;
+  /** The definition of the VM's next start. */
+  readonly definition: string;
+  readonly sharedMounts: readonly string[];
+}
+
+interface LocalFiles {
+  readonly images: { target: string; from: string; format: "qcow2" | "raw" }[];
+  readonly media: { target: string; from: string }[];
+  readonly obstacles: Obstacle[];
+}
+
+export function localFilesOf({ vm, live, definition, sharedMounts }: RunningFiles): LocalFiles {
+  const running = parseDomain(withMarksOf(definition, restoreDisks(live)), vm);
+  const defined = parseDomain(definition, vm);
+  applyResolvedVolumes(running, defined);
+  const elements = devicesOf(running, "disk");
+  const localDisksOf = (domain: Element) => readAnyDisks(domain, sharedMounts).filter(isHostLocalDisk);
+  const [disks, next] = [localDisksOf(running), localDisksOf(defined)];
+  const files: LocalFiles = { images: [], media: [], obstacles: [] };
+  for (const disk of disks) {
+    const element = elements.find((each) => targetOf(each) === disk.target) ?? null;
+    const format = attribute(element && child(element, "driver"), "type");
+    const obstacle = obstacleOf(vm, disk, attribute(element, "type"));
+    if (obstacle !== null) files.obstacles.push(obstacle);
+    else if (format === "qcow2" || format === "raw")
+      files.images.push({ target: disk.target, from: disk.source, format });
+    else
+      files.obstacles.push({
+        why: `disk ${disk.target} has the format ${format}`,
+        hint: copyHint(vm, disk.target),
+      });
+  }
+  const namesOf = (all: VmDisk[]) => new Set(all.map(({ target, source }) => `${target} (${source})`));
+  for (const name of namesOf(disks).symmetricDifference(namesOf(next)))
+    files.obstacles.push({
+      why: `the running VM and its definition differ in disk ${name}`,
+      hint: `Store a definition with the disks that it uses, or restart it. See: quorate vm show ${quotedForShell(vm)}`,
+    });
+  for (const element of elements) {
+    const [from, target] = [mediumOf(element), targetOf(element)];
+    const layers = layersOf(element);
+    if (from === null || isBelow(sharedMounts, from) || layers.some((each) => storageOf(each) !== null))
+      continue;
+    if (layers.length === 1 && attribute(element, "type") === "file") files.media.push({ target, from });
+    else
+      files.obstacles.push({
+        why: `the medium in ${target} (${from}) is a device, or has a backing file`,
+        hint: `Eject or detach it on the VM's host: virsh change-media ${quotedForShell(vm)} ${target} --eject`,
+      });
+  }
+  return files;
+}
+
+export function copyHint(vm: string, target: string): string {
+  return `Switch it to a plain file on the VM's host first: virsh blockcopy ${quotedForShell(vm)} ${target} FILE --format qcow2 --transient-job --pivot`;
+}
+
+function obstacleOf(vm: string, disk: VmDisk, type: string): Obstacle | null {
+  const { target, source, snapshotOf, standsOn, writing } = disk;
+  const name = quotedForShell(vm);
+  if (snapshotOf !== undefined)
+    return {
+      why: `disk ${target} is on shared storage, and is written to a snapshot file (${source})`,
+      hint: `Merge it on the VM's host: virsh blockcommit ${name} ${target} --active --shallow --pivot`,
+    };
+  if (standsOn !== undefined)
+    return {
+      why: `disk ${target} is on shared storage, and has a local backing file (${standsOn})`,
+      hint: `Make it independent on the VM's host: virsh blockpull ${name} ${target} --wait`,
+    };
+  if (writing === "shareable")
+    return {
+      why: `disk ${target} may be shared with other VMs of its host`,
+      hint: `Detach it on the VM's host: virsh detach-disk ${name} ${target}`,
+    };
+  if (type === "")
+    return {
+      why: `it has persistent memory (${source}), which libvirt does not copy`,
+      hint: "Remove that device from its definition.",
+    };
+  return type === "file"
+    ? null
+    : { why: `disk ${target} is not a file (${source})`, hint: copyHint(vm, target) };
+}
+
+/** Returns a definition or a running VM's XML with the target's files. Its images have no backing files there. */
+export function withMovedFiles(xml: string, { images, media }: MovedFiles): string {
+  return domainText(moveFiles(xml, { images, media }));
+}
+
+/** Like `withMovedFiles`, for the process on the target. That must obey the flush which makes its copy durable. */
+export function withMovedProcess(xml: string, files: MovedFiles): string {
+  const domain = moveFiles(xml, files);
+  for (const disk of devicesOf(domain, "disk")) {
+    const driver = child(disk, "driver");
+    const isMoved = files.images.some(({ target }) => target === targetOf(disk));
+    if (isMoved && attribute(driver, "cache") === "unsafe") driver?.setAttribute("cache", "writeback");
+  }
+  return domainText(domain);
+}
+
+function moveFiles(xml: string, { images, media }: MovedFiles): Element {
+  const domain = parseDomain(xml, "the definition");
+  for (const disk of devicesOf(domain, "disk")) {
+    const source = child(disk, "source");
+    if (source === null) continue;
+    const image = images.find(({ target }) => target === targetOf(disk));
+    const file = image ?? media.find(({ from }) => from === mediumOf(disk));
+    if (file === undefined || (image === undefined && file.to === pathOf(source))) continue;
+    disk.setAttribute("type", "file");
+    source.setAttribute("file", file.to);
+    for (const name of ["pool", "volume", "pool_type"]) source.removeAttribute(name);
+    for (const backing of children(disk, "backingStore")) disk.removeChild(backing);
+  }
+  return domain;
+}

@@ -1,0 +1,215 @@
+import { MigrationProgressSchema } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { z } from "zod";
+import { question } from "../../src/cluster/query.ts";
+import { domainXml, guestOf } from "../../src/guest/guests.ts";
+import { ProductLab } from "../product-lab.ts";
+import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
+
+const POLL = { timeout: 90_000, interval: 500 };
+const IMAGES = "/var/lib/libvirt/images";
+const OTHER = "/var/lib/libvirt/other images";
+const [SOURCE, TARGET, THIRD] = [2, 4, 8];
+
+/** What virt-install makes of a cloud image, and a second, raw disk. */
+const DISKS = `<disk type='file' device='disk'><driver name='qemu' type='qcow2'/>
+  <source file='${IMAGES}/vm1.qcow2'/><target dev='vda' bus='virtio'/>
+  <backingStore type='file'><format type='qcow2'/><source file='${IMAGES}/base.qcow2'/></backingStore></disk>
+<disk type='file' device='disk'><driver name='qemu' type='raw'/>
+  <source file='${IMAGES}/data.raw'/><target dev='vdb' bus='virtio'/></disk>
+<disk type='file' device='cdrom'><driver name='qemu' type='raw'/>
+  <source file='${IMAGES}/seed.iso'/><target dev='hda' bus='ide'/><readonly/></disk>`;
+
+const ListSchema = z.object({
+  machines: z.array(
+    z.object({ node: z.int().nullable(), state: z.string(), migration: MigrationProgressSchema.optional() }),
+  ),
+});
+const AnswerSchema = z.object({ run: z.string(), number: z.int() });
+
+let product: ProductLab;
+let firstRun: string;
+
+describe.runIf(process.arch === "x64")("a move with disks", { timeout: 240_000 }, () => {
+  beforeAll(async () => {
+    product = await ProductLab.up("disk-moves", { ...SIDE_BY_SIDE, guests: 1 });
+    await product.converged();
+    for (const id of product.ids) await product.shell(id, `mkdir -p ${IMAGES} '${OTHER}'`);
+    const xml = domainXml(guestOf(1)).replace(/<disk .*<\/disk>/s, DISKS);
+    await product.shell(
+      SOURCE,
+      `set -e; cd ${IMAGES}
+      qemu-img create -f qcow2 base.qcow2 2G; qemu-io -c 'write -P 7 1G 24M' base.qcow2
+      qemu-img create -f qcow2 -F qcow2 -b ${IMAGES}/base.qcow2 vm1.qcow2
+      truncate -s 1G data.raw; qemu-io -f raw -c 'write -P 9 500M 4M' data.raw
+      head -c 1000K /dev/urandom > seed.iso
+      cat > /tmp/vm1.xml <<"END"\n${xml}\nEND`,
+    );
+    await vi.waitFor(() => product.shell(SOURCE, "virsh define /tmp/vm1.xml && virsh start vm1"), POLL);
+    await vi.waitFor(() => succeeds(SOURCE, "vm", "adopt", "vm1", "--yes"), POLL);
+    await vi.waitUntil(async () => (await line())?.state === "running", POLL);
+    firstRun = (await answer()).run;
+  }, 300_000);
+  afterAll(() => product.down());
+
+  it("is refused with a remedy, and neither that nor a dry run changes a file", async () => {
+    const refusal = async (...options: string[]) => (await move(TARGET, ...options)).stderr;
+    expect(await refusal()).toEqual(mentioning(`quorate vm move vm1 ${TARGET} --with-disks`));
+    expect(await refusal("--with-disks", "/missing")).toEqual(mentioning("mkdir -p /missing"));
+    expect(await refusal("--with-disks", "/tmp")).toEqual(mentioning("/tmp", "memory"));
+    await product.shell(TARGET, `echo mine > ${IMAGES}/data.raw`);
+    expect(await refusal("--with-disks")).toEqual(mentioning(`${IMAGES}/data.raw`, "exists"));
+    expect(await product.shell(TARGET, `cat ${IMAGES}/data.raw; rm ${IMAGES}/data.raw`)).toBe("mine\n");
+    const snapshot = (verb: string) =>
+      product.shell(
+        SOURCE,
+        `virsh qemu-monitor-command vm1 '{"execute":"blockdev-snapshot-${verb}-sync","arguments":{"device":"'$(virsh dumpxml vm1 | sed -n "s/.*vm1.qcow2' index='\\([0-9]*\\)'.*/libvirt-\\1-format/p")'","name":"monday"}}'`,
+      );
+    await snapshot("internal");
+    expect(await refusal("--with-disks")).toEqual(mentioning("internal snapshots", "monday"));
+    await snapshot("delete-internal");
+    const { stdout } = await move(TARGET, "--with-disks", "--dry-run");
+    expect(stdout).toEqual(mentioning(`${IMAGES}/vm1.qcow2`, `${IMAGES}/data.raw`, `${IMAGES}/seed.iso`));
+    expect(await filesOn(TARGET)).toEqual([]);
+  });
+
+  it("keeps other users from the target's disks, and leaves nothing there when it is cancelled", async () => {
+    const { ended } = await beginSlowMove();
+    const peers = await product.shell(SOURCE, "ss -Htnp state established | awk '/qemu/ { print $4 }'");
+    expect(peers).toMatch(/^(127\.\S+\n){2}$/);
+    const stranger = await product.lab.exec(TARGET, [
+      "setpriv",
+      "--reuid=64055",
+      "qemu-nbd",
+      "--list",
+      ...nbdServerOf(peers),
+    ]);
+    expect(stranger.stderr).toContain("refused");
+    await succeeds(THIRD, "vm", "cancel", "vm1");
+    expect((await ended).stdout).toMatch(/disks: \d+ of \d+ MiB sent/);
+    await expectUndone();
+  });
+
+  it.each([
+    ["source", SOURCE],
+    ["target", TARGET],
+  ])("is undone when the failover-actuator of the %s is killed", async (_role, id) => {
+    const { ended } = await beginSlowMove();
+    await product.lab.signalNamed(id, "failover-actuator", "SIGKILL");
+    expect((await ended).code).not.toBe(0);
+    await expectUndone();
+  });
+
+  it("is undone when the target loses its power", async () => {
+    const { ended } = await beginSlowMove();
+    await product.lab.kill(TARGET);
+    expect((await ended).code).not.toBe(0);
+    expect((await answer()).run).toBe(firstRun);
+    await product.lab.start(TARGET);
+    await product.converged();
+    await expectUndone();
+  });
+
+  it("gives the target flat, sparse disks and the medium, and deletes only the top images on the source", async () => {
+    // With their holes, the disks would take five minutes at this rate.
+    await vi.waitFor(
+      () => succeeds(THIRD, "vm", "move", "vm1", String(TARGET), "--with-disks", "--bandwidth", "10"),
+      POLL,
+    );
+    expect((await answer()).run).toBe(firstRun);
+    await expect.poll(() => filesOn(SOURCE), POLL).toEqual(["base.qcow2", "seed.iso"]);
+    await expect.poll(() => filesOn(TARGET), POLL).toEqual(["data.raw", "seed.iso", "vm1.qcow2"]);
+    const checksum = (id: number) => product.shell(id, `sha256sum ${IMAGES}/seed.iso`);
+    expect(await checksum(TARGET)).toBe(await checksum(SOURCE));
+    expect(await product.shell(TARGET, `qemu-img info -U ${IMAGES}/vm1.qcow2`)).not.toContain("backing");
+    expect(Number.parseInt(await product.shell(TARGET, `du -sm ${IMAGES}`), 10)).toBeLessThan(34);
+    await product.shell(
+      TARGET,
+      `cd ${IMAGES}; qemu-io -rU -c 'read -P 7 1G 24M' vm1.qcow2 && qemu-io -rU -f raw -c 'read -P 9 500M 4M' data.raw`,
+    );
+    expect(await succeeds(THIRD, "vm", "dumpxml", "vm1")).not.toContain("base.qcow2");
+  });
+
+  it("puts the disks into a directory, from which the VM starts with every write after a power cut", async () => {
+    const stdout = await succeeds(THIRD, "vm", "move", "vm1", String(SOURCE), "--with-disks", OTHER);
+    expect(stdout).toEqual(mentioning("already", `${IMAGES}/seed.iso`));
+    const before = await answer();
+    expect(before.run).toBe(firstRun);
+    await product.lab.kill(SOURCE);
+    await product.lab.start(SOURCE);
+    const after = await answer();
+    expect(after.run).not.toBe(firstRun);
+    expect(after.number).toBeGreaterThan(before.number);
+    expect(await product.shell(SOURCE, "virsh domblklist vm1")).toContain(`${OTHER}/vm1.qcow2`);
+    expect(
+      await product.shell(SOURCE, "grep -a begins /var/log/quorate-guests/vm1.log | tail -1"),
+    ).not.toContain("after number 0,");
+    await expect.poll(() => filesOn(TARGET), POLL).toEqual(["seed.iso"]);
+    await product.converged();
+  });
+
+  it("is part of a drain, unless that is told to leave the VM", async () => {
+    const { run } = await answer();
+    const drain = (...options: string[]) => succeeds(THIRD, "node", "drain", String(SOURCE), ...options);
+    expect(JSON.parse(await drain("--leave-local", "--json"))).toMatchObject({ left: ["vm1"] });
+    // Only one host has the directory.
+    await product.shell(TARGET, `rmdir '${OTHER}'`);
+    expect(await drain()).toMatch(/vm1 go along: \d+ MiB.* is empty/s);
+    expect([(await line())?.node, (await answer()).run]).toEqual([THIRD, run]);
+    await succeeds(THIRD, "node", "undrain", String(SOURCE));
+  });
+});
+
+async function succeeds(host: number, ...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await product.quorate(host, ...args);
+  if (code !== 0) throw new Error(`quorate ${args.join(" ")}: ${stderr || stdout}`);
+  return stdout;
+}
+
+function move(to: number, ...options: string[]) {
+  return product.lab.exec(THIRD, ["quorate", "vm", "move", "vm1", String(to), ...options], 150_000);
+}
+
+/** Resolves once data is on its way. The master refuses a move for some seconds after one has failed. */
+function beginSlowMove() {
+  return vi.waitFor(async () => {
+    const ended = move(TARGET, "--with-disks", "--bandwidth", "1");
+    let result: unknown = null;
+    void ended.then((each) => (result = each));
+    await vi.waitUntil(
+      async () => result !== null || ((await line())?.migration?.disks?.sentMib ?? 0) > 1,
+      POLL,
+    );
+    expect(result).toBeNull();
+    return { ended };
+  }, POLL);
+}
+
+async function expectUndone(): Promise<void> {
+  await expect.poll(() => filesOn(TARGET), POLL).toEqual([]);
+  await expect.poll(() => product.shell(TARGET, "nft list tables"), POLL).not.toContain("quorate_move");
+  await expect.poll(line, POLL).toEqual({ node: SOURCE, state: "running" });
+  expect((await answer()).run).toBe(firstRun);
+  expect(await filesOn(SOURCE)).toEqual(["base.qcow2", "data.raw", "seed.iso", "vm1.qcow2"]);
+}
+
+async function line() {
+  return ListSchema.parse(JSON.parse(await product.shell(THIRD, question("vms").join(" ")))).machines[0];
+}
+
+/** The guest has written the number to its disk. */
+function answer() {
+  const ask = `curl --silent --fail --max-time 2 http://${guestOf(1).address}/`;
+  return vi.waitFor(async () => AnswerSchema.parse(JSON.parse(await product.shell(THIRD, ask))), POLL);
+}
+
+async function filesOn(id: number): Promise<string[]> {
+  return (await product.shell(id, `ls -A ${IMAGES}`)).split("\n").filter((name) => name !== "");
+}
+
+/** QEMU has the same loopback address and port on both hosts. */
+function nbdServerOf(peers: string): string[] {
+  const [address = "", port = ""] = peers.split(/[:\n]/);
+  return ["--bind", address, "--port", port];
+}

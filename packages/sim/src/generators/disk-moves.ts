@@ -1,0 +1,120 @@
+/** Cases for a move with disks (ADR 117). */
+import type { NodeId } from "@quorate/contracts";
+import { LOCAL_DISK } from "../vm/initial-records.ts";
+import type { Generator } from "./generator.ts";
+import { inRounds, type Round } from "./rounds.ts";
+
+const VM = "vm1";
+const ROUND_TOKENS = 18;
+/** When the move is ordered, in tokens. The VM has been moved to the source by then. */
+const AT = 4;
+const MOVE_US = 1_300_000;
+const PREPARED_US = 150_000;
+const SOURCE_STEPS = ["migrate-instance", "shut-gates", "save-records", "destroy-instance", "delete-images"];
+const TARGET_STEPS = ["receive-instance", "save-records", "resume-instance", "settle-arrival"];
+
+type Roles = { source: NodeId; target: NodeId; during: () => number };
+
+function diskMoveCase(name: string, about: string, play: (round: Round, roles: Roles) => void): Generator {
+  const move = (round: Round, at: number, to: NodeId) =>
+    round.at(at, { kind: "vm-move", vm: VM, to, withDisks: true });
+  return inRounds({
+    name: `disk-move-${name}`,
+    about,
+    tokens: ROUND_TOKENS,
+    vms: 1,
+    setup: { vmRecords: { [VM]: LOCAL_DISK } },
+    play(round) {
+      round.assignRoles();
+      const [source = 1, target = 2] = round.shuffled();
+      move(round, 0.7, source);
+      move(round, AT, target);
+      play(round, { source, target, during: () => AT + round.between(0, round.toTokens(MOVE_US)) });
+    },
+  });
+}
+
+/** The steps of the handover follow each other within milliseconds, so a random time would miss them. */
+function crashAtStep(round: Round, node: NodeId, steps: readonly string[], tokens: number): void {
+  const point = {
+    effect: round.random.pick(steps),
+    side: round.random.pick(["before", "after"] as const),
+    skip: round.random.pick([0, 0, 1]),
+  };
+  round.trap(
+    AT + round.toTokens(round.random.pick([0, PREPARED_US])),
+    node,
+    "actuator",
+    point,
+    "crash",
+    tokens,
+  );
+}
+
+export const diskMoves: readonly Generator[] = [
+  diskMoveCase(
+    "crash",
+    "The failover-actuator of the source, the target or both crashes during a move with disks. The guest is not restarted.",
+    (round, { source, target, during }) => {
+      for (const node of round.random.pick([[source], [target], [source, target]])) {
+        const tokens = round.random.pick([0.05, round.between(0.05, 1.5)]);
+        round.oneOf(
+          () => round.crash(during(), node, "actuator", tokens),
+          () => crashAtStep(round, node, node === source ? SOURCE_STEPS : TARGET_STEPS, tokens),
+        );
+      }
+      round.expectStarts(AT, ROUND_TOKENS - 0.1, 0, [VM]);
+    },
+  ),
+  diskMoveCase(
+    "unheard-claim",
+    "The target takes the VM over while the others do not hear it, and may lose its power. An operator says that it is off.",
+    (round, { source, target, during }) => {
+      const at = during();
+      round.cut(at, target, "out", "all", 9);
+      round.powerCut(at + 1, target, 8);
+      for (const after of [4, 6]) round.at(at + after, { kind: "confirm-off", node: target });
+      if (round.random.chance(0.5))
+        round.crash(at + round.between(0, 3), round.random.pick([source, round.master]), "all", 0.5);
+    },
+  ),
+  diskMoveCase(
+    "faults",
+    "Hosts are cut off, stall, fill their disks or die during a move with disks, and the VM ends or is given commands.",
+    (round, { source, target, during }) => {
+      for (let count = round.random.between(1, 3); count > 0; count -= 1) {
+        const node = round.random.pick([source, target, round.master]);
+        round.oneOf(
+          () =>
+            round.crash(
+              during(),
+              node,
+              round.random.pick(["actuator", "distributor", "all"] as const),
+              round.between(0.05, 3),
+            ),
+          () => round.pause(during(), node, "actuator", round.between(0.1, 3)),
+          () => round.isolate(during(), node, round.between(0.1, 3)),
+          () =>
+            round.delay(
+              AT,
+              round.random.pick(["disk-slow", "bus-slow", "kernel-slow"] as const),
+              node,
+              0.3,
+              2,
+            ),
+          () => round.diskFull(during(), node, round.between(0.5, 3)),
+          () => round.powerCut(during(), node, round.between(0.5, 3)),
+          () => round.at(during(), { kind: "vm-end", vm: VM, node: round.random.pick([source, target]) }),
+          () => round.at(during(), { kind: "move", target: round.random.pick(round.ids) }),
+          () => round.at(during() + 0.5, { kind: "vm-move", vm: VM, to: source, withDisks: true }),
+          () => round.at(during(), { kind: "drain", node, downUs: round.us(1) }),
+          () => {
+            round.at(during(), { kind: "vm-command", vm: VM, command: "stop", via: source });
+            for (const via of round.ids)
+              round.at(AT + 8, { kind: "vm-command", vm: VM, command: "start", via });
+          },
+        );
+      }
+    },
+  ),
+];

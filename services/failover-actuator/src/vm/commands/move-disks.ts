@@ -1,0 +1,38 @@
+/** Gathers the facts for `vm move --with-disks` from the two hosts (ADR 117). */
+import { createdPaths, type DiskMove, FILE_SURVEY_LIMIT_MS } from "@quorate/contracts";
+import { type DiskMoveRequest, pathsToAsk, planDiskMove, refuseLackingTarget } from "@quorate/core-vm";
+import { definitionDigest, requirementsOf, withMovedFiles } from "@quorate/host/resources";
+import type { Bus } from "@quorate/runtime";
+import { type Definitions, storagesOf } from "../inventory/definitions.ts";
+import type { OfferWatch } from "../offers/offer-watch.ts";
+
+const SERVICE = "failover-actuator";
+
+export interface DiskPlanDeps {
+  readonly definitions: Pick<Definitions, "get" | "read">;
+  readonly offers: Pick<OfferWatch, "summaryFor">;
+}
+
+/** It changes nothing on any host. Throws QuorateError. */
+export async function planDisks(
+  bus: Bus,
+  { definitions, offers }: DiskPlanDeps,
+  request: DiskMoveRequest,
+): Promise<{ disks: DiskMove; effects: string[] }> {
+  const { vm, from, to } = request;
+  const source = await bus.request(SERVICE, "machine-source-files", from, { vm }, FILE_SURVEY_LIMIT_MS);
+  const paths = pathsToAsk(source.files, request);
+  const { places } = await bus.request(SERVICE, "machine-target-places", to, { paths }, FILE_SURVEY_LIMIT_MS);
+  const { files, effects } = planDiskMove(source.files, places, request);
+  const { xml } = await definitions.get(source.definition, [from]);
+  const moved = withMovedFiles(xml, files);
+  const needs = [...requirementsOf(moved)].filter(
+    ([, { kind, name }]) => kind !== "file" || !createdPaths(files).includes(name),
+  );
+  refuseLackingTarget(
+    (await offers.summaryFor(moved, new Map(needs), { vm, home: to, runsOn: from })).lacking,
+    request,
+  );
+  const definition = { from: source.definition, to: definitionDigest(moved) };
+  return { disks: { ...files, definition, storages: storagesOf(definitions.read(moved, vm)) }, effects };
+}

@@ -1,0 +1,138 @@
+/** This host's part in a move with disks, apart from the migration itself (ADR 117). */
+import { posix } from "node:path";
+import {
+  type DiskMove,
+  FILE_SURVEY_LIMIT_MS,
+  type MovedFiles,
+  type NodeId,
+  type PlacementName,
+  QuorateError,
+  quotedForShell,
+  type SourceFiles,
+  type VmId,
+} from "@quorate/contracts";
+import { awaitsDisks, type VmHostState } from "@quorate/core-vm";
+import { type Hypervisor, imagePathsOf, snapshotObstacle, vmNumber, vmUser } from "@quorate/host";
+import { type DiskFiles, localFilesOf, withMovedFiles } from "@quorate/host/resources";
+import type { Bus, BusSubscription } from "@quorate/runtime";
+import type { Definitions } from "../inventory/definitions.ts";
+
+const SERVICE = "failover-actuator";
+
+interface DiskMovesOptions {
+  readonly bus: Bus;
+  readonly files: DiskFiles;
+  readonly hypervisor: Pick<Hypervisor, "live" | "snapshots" | "definitions">;
+  readonly definitions: Pick<Definitions, "get" | "add" | "sharedMounts">;
+  host(): Readonly<VmHostState>;
+}
+
+export class DiskMoves {
+  readonly #options: DiskMovesOptions;
+
+  constructor(options: DiskMovesOptions) {
+    this.#options = options;
+  }
+
+  serve(): BusSubscription[] {
+    const { bus, files, definitions } = this.#options;
+    return [
+      bus.serve(SERVICE, "machine-source-files", ({ vm }) => this.#survey(vm)),
+      bus.serve(SERVICE, "machine-target-places", async ({ paths }) => ({
+        places: await Promise.all(
+          paths.map(({ path, mediumBytes }) => files.place(path, mediumBytes, definitions.sharedMounts)),
+        ),
+      })),
+      bus.serve(SERVICE, "machine-medium", async ({ vm, target, offset }) => {
+        const medium = localFilesOf(await this.#running(vm)).media.find((each) => each.target === target);
+        return { data: medium === undefined ? "" : await files.readPart(medium.from, offset) };
+      }),
+    ];
+  }
+
+  /** The move may have waited for its turn since it was planned. Throws QuorateError if the files are others now. */
+  async checkDeparture(vm: VmId, planned: MovedFiles): Promise<void> {
+    const { files } = await this.#survey(vm, planned.media);
+    const [obstacle] = files.obstacles;
+    if (obstacle !== undefined)
+      throw new QuorateError("MIGRATION_REFUSED", `${obstacle.why}.`, obstacle.hint);
+    const keyOf = ({ images, media }: Omit<SourceFiles, "obstacles">) =>
+      JSON.stringify([
+        images.map(({ target, from, fileId, sizeBytes }) => [target, from, fileId, sizeBytes]),
+        media.map(({ target, from, sha256 }) => [target, from, sha256]),
+      ]);
+    if (keyOf(files) !== keyOf(planned))
+      throw new QuorateError("MIGRATION_REFUSED", "its disks or media were changed meanwhile.", "Try again.");
+  }
+
+  /** Stores the definition with which this host will claim the VM, and creates the files that it names. */
+  async prepareArrival(vm: VmId, from: NodeId, placement: PlacementName, move: DiskMove): Promise<void> {
+    const { bus, files, definitions } = this.#options;
+    const { xml } = await definitions.get(move.definition.from, [from]);
+    const { digest, parsed } = await definitions.add(withMovedFiles(xml, move));
+    if (digest !== move.definition.to)
+      throw new QuorateError(
+        "MIGRATION_REFUSED",
+        "The hosts run different versions.",
+        "Finish the upgrade. See: quorate status -v",
+      );
+    await files.create(placement, move, vmUser(vmNumber(parsed.uuid)), async (target, offset) => {
+      const { data } = await bus.request(
+        SERVICE,
+        "machine-medium",
+        from,
+        { vm, target, offset },
+        FILE_SURVEY_LIMIT_MS,
+      );
+      return data;
+    });
+  }
+
+  async admit(
+    vm: VmId,
+    placement: PlacementName,
+    to: { address: string; port: number; user: number },
+  ): Promise<void> {
+    if (!awaitsDisks(this.#options.host(), vm, placement))
+      throw new QuorateError(
+        "MIGRATION_REFUSED",
+        `The target has no files for the disks of ${vm}.`,
+        "Try again.",
+      );
+    await this.#options.files.restrictPort(placement, to);
+  }
+
+  async #survey(vm: VmId, known?: SourceFiles["media"]): Promise<{ files: SourceFiles; definition: string }> {
+    const running = await this.#running(vm);
+    const files = await this.#options.files.survey(running, known);
+    const snapshots = await this.#options.hypervisor.snapshots(vm);
+    // The remedy for internal snapshots comes first, because this one would hide them from libvirt.
+    if (snapshots.length > 0) files.obstacles.push(snapshotObstacle(vm, snapshots));
+    for (const { name, xml } of await this.#options.hypervisor.definitions()) {
+      const shared = files.images.find(
+        ({ from }) =>
+          name !== vm && xml.includes(posix.basename(from)) && imagePathsOf(xml, name).includes(from),
+      );
+      if (shared !== undefined)
+        files.obstacles.push({
+          why: `the domain ${name} has its image ${shared.from} too, which a move would delete`,
+          hint: `Remove the disk from that domain on the VM's host: virsh edit ${quotedForShell(name)}`,
+        });
+    }
+    return { files, definition: running.digest };
+  }
+
+  async #running(vm: VmId) {
+    const { hypervisor, definitions, bus } = this.#options;
+    const record = this.#options.host().vms[vm]?.record;
+    const [live] = record?.released === null ? await hypervisor.live([vm]) : [];
+    if (record == null || live === undefined)
+      throw new QuorateError(
+        "MIGRATION_REFUSED",
+        `${vm} does not run on node ${bus.nodeId}.`,
+        `See: quorate vm show ${quotedForShell(vm)}`,
+      );
+    const { xml, digest } = await definitions.get(record.definition, []);
+    return { vm, live: live.xml, definition: xml, digest, sharedMounts: definitions.sharedMounts };
+  }
+}
