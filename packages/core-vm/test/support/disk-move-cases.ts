@@ -164,6 +164,22 @@ export const CASES: Record<string, () => boolean> = {
     bench.held.clear();
     return storedBy(ordered(bench, migrate(MOVE))).records[0]?.released?.disks?.to === 2;
   },
+  "so does the release of a source that was restarted meanwhile": () => {
+    const bench = restarted(ordered(source(), migrate(MOVE)));
+    bench.held.add("inspect-instances");
+    bench.run(100_000);
+    const inspection = bench.steps.find(({ step }) => step.kind === "inspect-instances");
+    const migrations = [
+      { vm: "a", placement: OURS, to: 2, target: TARGET, disks: MOVE, result: "completed" as const },
+    ];
+    bench.input({
+      kind: "done",
+      id: inspection?.id ?? 0,
+      outcome: { kind: "instances-seen", instances: [], migrations },
+    });
+    bench.run(2_000_000);
+    return storedBy(bench).records[0]?.released?.disks?.to === 2;
+  },
   "a VM with a local disk is not sent without it": () =>
     isSending(ordered(source(), migrate(MOVE))) && !isSending(ordered(source(), migrate())),
   "a VM is not sent if its definition has changed since the plan": () =>

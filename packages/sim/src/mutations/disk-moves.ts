@@ -3,7 +3,7 @@ import { edit, guards, seedsOf } from "./mutation.ts";
 const VM = "packages/core-vm/src";
 const HOST = `${VM}/agent/disk-moves.ts`;
 const MASTER = `${VM}/master/disk-moves.ts`;
-const attempts = [seedsOf("disk-move-cases", 15)];
+const attempts = [seedsOf("disk-move-cases", 16)];
 
 /** The guards for a move with disks (ADR 117). */
 export const DISK_MOVE_GUARDS = guards({
@@ -35,7 +35,7 @@ export const DISK_MOVE_GUARDS = guards({
   "claim-keeps-the-files": {
     rule: "The write that stores the claim also stores that the files are the VM's disks.",
     edits: edit(`${VM}/agent/instances.ts`, "    keepArrivedDisks(facts, order.placement);\n", ""),
-    attempts: [seedsOf("disk-move-crash", 3)],
+    attempts,
   },
   "markers-until-the-claim-is-stored": {
     rule: "The target can delete its files for as long as a crash would undo its claim.",
@@ -59,12 +59,12 @@ export const DISK_MOVE_GUARDS = guards({
       "facts.sentDisks = migration.disks &&",
       "facts.sentDisks = undefined &&",
     ),
-    attempts: [seedsOf("disk-move-crash", 100)],
+    attempts,
   },
   "source-waits-for-the-target": {
     rule: "A source that has handed the disks over does not start the VM again while the target is silent, even if that is off.",
     edits: edit(MASTER, "holdsNone(context, to, vm) && ", ""),
-    attempts: [seedsOf("disk-move-unheard-claim", 100), ...attempts],
+    attempts,
   },
   "target-gives-its-files-up-first": {
     rule: "The source starts the VM again only when the target has deleted its files, because its claim may be on the way to its disk.",
