@@ -1,9 +1,10 @@
 import type { VmRecord } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { isLeftBehind } from "../src/agent/host-stop.ts";
+import { OPEN_POLICY } from "../src/index.ts";
 import { HostBench } from "./support/host-bench.ts";
 import { asking, confirm, LOCAL, marked, savedOn, THIS_RELEASE } from "./support/marked.ts";
-import { instance, record, withRunningVm } from "./support/master-bench.ts";
+import { instance, MasterBench, record, withRunningVm } from "./support/master-bench.ts";
 
 const markOn = (bench: HostBench) => savedOn(bench).unprotected;
 
@@ -93,6 +94,18 @@ describe("the host of a VM with a local disk", () => {
   });
 });
 
+it("a VM on its host's own network has a mark until its host has learnt that it may leave", () => {
+  const bench = marked({ hostNetworks: ["default"], keepsNetworks: true }, "bound");
+  expect(markOn(bench)).toMatchObject({ stage: "open", cause: "network" });
+  expect(savedOn(bench).soleHost).toBeUndefined();
+  bench.input({
+    kind: "config",
+    config: { ...bench.state.config, rules: [{ vm: "a", leaveNetwork: true }] },
+  });
+  bench.run(2_000_000);
+  expect(markOn(bench)).toBeUndefined();
+});
+
 it("a host protects its VMs again once its lease has held for ten tokens after a departure", () => {
   const bench = marked({}, "all");
   confirm(bench, "bound");
@@ -128,6 +141,21 @@ describe("the master", () => {
     master.fence(2);
     master.advance([1, 3], 5_000_000);
     expect(master.asked).toMatchObject([{ node: 2 }]);
+  });
+
+  it.each([
+    [undefined, "VM_HOST_NETWORK"],
+    [true, "VM_NEEDS_HUMAN"],
+  ])("does not start a silent host's VM on NAT with leave_network %s", (leaveNetwork, code) => {
+    const rules = leaveNetwork === undefined ? [] : [{ vm: "a", leaveNetwork }];
+    const master = new MasterBench({ policy: { ...OPEN_POLICY, rules } });
+    const unprotected = { ...BOUND.unprotected, cause: "network" } as const;
+    master.fence(2);
+    master.replica([
+      { node: 2, record: record({ hostNetworks: ["default"], keepsNetworks: true, unprotected }) },
+    ]);
+    master.advance([1, 3], 5_000_000);
+    expect([master.blockedFor(), master.runsAt()]).toEqual([code, []]);
   });
 
   it("has the other hosts mark all VMs when a stop takes the quorum away", () => {

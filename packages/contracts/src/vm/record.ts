@@ -69,7 +69,7 @@ const NicLinkSchema = z.object({ kind: z.string(), source: z.string(), network: 
 export type NicLink = z.infer<typeof NicLinkSchema>;
 
 /** What keeps every other host from starting a VM. */
-const BindingSchema = z.enum(["disk"]);
+const BindingSchema = z.enum(["disk", "network"]);
 export type Binding = z.infer<typeof BindingSchema>;
 
 /** Why Quorate itself lets a VM run without a lease: it is bound, or the stop of another host takes the quorum away. */

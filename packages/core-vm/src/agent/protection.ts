@@ -127,7 +127,7 @@ export function planProtection(context: VmContext, facts: VmFacts): void {
   if (runsHandedBack(record)) return;
   if (mark.cause === undefined) {
     const message =
-      bindingOf(record) === null
+      bindingOf(record, context.state.config.rules) === null
         ? `${vm} is protected again: it needs its host's quorum, and is started elsewhere if that host fails.`
         : `${vm} is no longer left unprotected. Only this host can start it.`;
     context.recordReason("VM_PROTECTED", message, { vm });
@@ -142,11 +142,11 @@ function forgetSoleHost(facts: VmFacts): void {
   facts.record = rest;
 }
 
-function causeFor({ assignment }: VmHostState, record: VmRecord): MarkCause | null {
+function causeFor({ assignment, config }: VmHostState, record: VmRecord): MarkCause | null {
   // The watchdog resets such a host without a quorum.
   if (assignment?.mayMark === undefined || reliesOnWatchdog(record)) return null;
   // The mark would keep the storage from refusing this host, and so stop the failover of its other VMs there.
-  const binding = usesFencingStorage(record) ? null : bindingOf(record);
+  const binding = usesFencingStorage(record) ? null : bindingOf(record, config.rules);
   return binding ?? (assignment.mayMark === "all" ? "departure" : null);
 }
 

@@ -5,6 +5,7 @@ import {
   type ReasonCode,
   type VmId,
 } from "@quorate/contracts";
+import { hostNetworkReason, staysOnNetwork } from "./host-networks.ts";
 import { hasUnprotected, unprotectedOn } from "./unprotected-marks.ts";
 import { isDesiredRead, waitsForDesired } from "./start-blockers/records.ts";
 import { awaitedHosts, waitForHost } from "./relocate-after.ts";
@@ -84,7 +85,10 @@ export function waitForHolders(context: RelocatorContext, vm: VmId, holders: rea
     return wait("VM_NEEDS_HUMAN", what, switchOff);
   }
   if (unprotectedOn(context, vm) === node) {
-    const what = `${vm} is unprotected, so it may still be running on node ${node}, which is unreachable.`;
+    if (own !== undefined && staysOnNetwork(context, own))
+      return block(context, vm, "VM_HOST_NETWORK", hostNetworkReason(own, node).message, node);
+    const why = own?.unprotected?.cause === undefined ? "is unprotected" : "needs no quorum";
+    const what = `${vm} ${why}, so it may still be running on node ${node}, which is unreachable.`;
     const how = `If that host is off, confirm it to have the VM started elsewhere: ${confirm}`;
     return wait("VM_NEEDS_HUMAN", what, how);
   }

@@ -149,7 +149,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
             ? null
             : record.watchdogUs / 1_000_000,
         unprotected: isLeftUnprotected(record),
-        ...runsWithoutQuorumOf(record),
+        ...runsWithoutQuorumOf(record, own.rules),
         ...(own.followsTools === true && { followsTools: true }),
         ...(heldOn === undefined ? {} : { heldOn }),
         ...(record.move === undefined ? {} : { move: record.move }),
@@ -364,10 +364,10 @@ function obstaclesOf(named: readonly string[], record: VmRecord): string[] {
 }
 
 /** A VM that runs under no mark of Quorate's own is described as it will be once it has one. */
-function runsWithoutQuorumOf(record: VmRecord): Pick<VmLine, "runsWithoutQuorum"> {
+function runsWithoutQuorumOf(record: VmRecord, rules: KnownVms["rules"]): Pick<VmLine, "runsWithoutQuorum"> {
   const { released, unprotected, fencedByStorage, watchdogUs } = record;
   const hasOwn = released === null && !isLeftUnprotected(record);
-  const next = fencedByStorage === true || watchdogUs !== undefined ? null : bindingOf(record);
+  const next = fencedByStorage === true || watchdogUs !== undefined ? null : bindingOf(record, rules);
   const cause = hasOwn ? (unprotected?.stage === "open" ? unprotected.cause : null) : next;
   return cause == null ? {} : { runsWithoutQuorum: cause };
 }

@@ -115,7 +115,7 @@ const VmLineSchema = z
         "It is to run on without Quorate (`quorate vm unprotect`), so it is neither moved nor started elsewhere.",
       ),
     runsWithoutQuorum: MarkCauseSchema.optional().describe(
-      "Why it runs on without a quorum although no operator has asked for that: `disk` if only its host has its disk, `departure` if the stop of another host has taken the quorum away. Missing: it is paused, unless it is `unprotected`.",
+      "Why it runs on without a quorum although no operator has asked for that: `disk` if only its host has its disk, `network` if it is on its host's own network, `departure` if the stop of another host has taken the quorum away. Missing: it is paused, unless it is `unprotected`.",
     ),
     followsTools: z
       .boolean()

@@ -1,16 +1,9 @@
-import {
-  bindingOf,
-  isLeftUnprotected,
-  newestRecordOf,
-  type NodeId,
-  quorumOf,
-  type VmAssignment,
-  type VmRecord,
-} from "@quorate/contracts";
+import { bindingOf, isLeftUnprotected, newestRecordOf, type NodeId, quorumOf, type VmAssignment, type VmRecord, type VmRules } from "@quorate/contracts";
 import type { VmStep } from "@quorate/core-vm";
 import type { LocalImages } from "../vm/local-images.ts";
 import type { Checker } from "./checker.ts";
 import type { CommandChecker, PlacingMaster } from "./command-checker.ts";
+import type { Schedule } from "../schedule.ts";
 import { EARLY_CLOSE_US } from "../vm/kernel.ts";
 import { isPlainName, otherNameOf } from "../vm/storage.ts";
 import { type Host, HELD_BACK_US } from "../host/host.ts";
@@ -22,6 +15,7 @@ type CheckedWorld = Timeline & {
   readonly vmNames: readonly string[];
   readonly checker: Checker;
   readonly shutdownGraceUs: number | null;
+  readonly vmsConfig: Schedule["vmsConfig"];
   readonly commandChecker: CommandChecker | null;
   readonly localImages: LocalImages;
 };
@@ -249,7 +243,7 @@ export class VmChecker {
       const at = hosts.filter((host) => host.serves(vm) && instanceOn(host)?.hold === undefined);
       if (at.length === 0 && this.waitsForRemovedHost(hosts, vm)) return [];
       if (at.length !== 1) return [`${vm} runs on ${at.length} nodes`];
-      return this.canConfirm(hosts) ? at.flatMap((host) => wrongGateOf(host, vm)) : [];
+      return this.canConfirm(hosts) ? at.flatMap((host) => wrongGateOf(host, vm, this.world.vmsConfig?.rules)) : [];
     }
     return hosts.flatMap((host) => {
       const instance = instanceOn(host);
@@ -309,11 +303,14 @@ export class VmChecker {
 }
 
 /** With a quorum, a VM's gates are endless only if it is bound or an operator wants that. A SAN exempts a bound one. */
-function wrongGateOf({ id, disk, vmKernel, nodeGates }: Host, vm: string): string[] {
+function wrongGateOf({ id, disk, vmKernel, nodeGates }: Host, vm: string, rules: readonly VmRules[] | undefined): string[] {
   const record = disk.vmInventory.records.find((each) => each.vm === vm);
   if (record === undefined || isLeftUnprotected(record) || !nodeGates.open) return [];
   const isOnSan = record.fencedByStorage === true || record.started?.fencedByStorage === true;
-  const isBound = bindingOf(record) !== null && !isOnSan && record.watchdogUs === undefined;
+  const isBound =
+    bindingOf(record, rules) !== null &&
+    !isOnSan &&
+    record.watchdogUs === undefined;
   if (vmKernel?.isEndless(vm) === isBound) return [];
   return [`${vm} on node ${id} would ${isBound ? "be paused" : "run on"} without a quorum`];
 }

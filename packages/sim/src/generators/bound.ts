@@ -26,6 +26,19 @@ const runsOn = withFixedRoles({
   },
 });
 
+const onNat = withFixedRoles({
+  name: "bound-by-network",
+  about: "A VM on its host's own network runs on while its host is cut off, or has no Quorate.",
+  setup: { vmRecords: { vm2: { hostNetworks: ["default"], keepsNetworks: true } } },
+  play(round) {
+    round.oneOf(
+      () => round.isolate(2, 2, 12),
+      () => stop(round, 2, 2, 10),
+    );
+    round.at(1, { kind: "expect-unbroken", vm: "vm2", forUs: round.us(34) });
+  },
+});
+
 const besideSilentHost = withFixedRoles({
   name: "bound-beside-silent-host",
   about: "The master dies. A VM with a local disk then ends on its healthy host, and is started again there.",
@@ -91,4 +104,11 @@ const quorumReturns = inRounds({
   },
 });
 
-export const boundVms: readonly Generator[] = [runsOn, besideSilentHost, redefined, inTurn, quorumReturns];
+export const boundVms: readonly Generator[] = [
+  runsOn,
+  onNat,
+  besideSilentHost,
+  redefined,
+  inTurn,
+  quorumReturns,
+];
