@@ -1,4 +1,10 @@
-import type { ClusterConfig, InstanceReport, NodeId, VmId } from "@quorate/contracts";
+import {
+  bindingOf,
+  type ClusterConfig,
+  type InstanceReport,
+  type NodeId,
+  type VmId,
+} from "@quorate/contracts";
 import { STOP_RETRY_US } from "./master/states/migrating.ts";
 import { isLeftBehind, isStillHere, staysBehind } from "./agent/host-stop.ts";
 import type { VmFacts } from "./agent/facts.ts";
@@ -63,6 +69,13 @@ export function departureOf(host: VmHostState, relocator: RelocatorState, nowUs:
   if (host.forcedOff.some(({ atUs }) => nowUs < atUs + NOTIFY_WAIT_US))
     return { left, waits: "waits a moment, so that the forced stop can be notified", mayGo: false };
   const members = (relocator.quorumStatus?.members ?? []).filter((node) => node !== config.node);
+  const staying = stayingHosts(relocator);
+  const mayWait =
+    leaving.takesQuorum === true && nowUs < (leaving.awaitsMarksSinceUs ?? nowUs) + MARKS_WAIT_US;
+  if (mayWait && staying.length > 0 && lacksMarks(host, relocator, staying)) {
+    const waits = `waits until the VMs of node ${staying.join(", node ")} can run on without a quorum`;
+    return { left, waits, mayGo: false };
+  }
   const busy = members.filter((node) => hasVms(relocator, node));
   if (busy.length === 0) return { left, waits: null, mayGo: true };
   if (leaving.stopsCluster === true)
@@ -70,12 +83,6 @@ export function departureOf(host: VmHostState, relocator: RelocatorState, nowUs:
   // Within a token, hosts that were stopped at the same moment have reported that too.
   if (nowUs < leaving.sinceUs + config.tokenUs) return { left, waits: null, mayGo: false };
   if (leaving.takesQuorum !== true) return { left, waits: null, mayGo: true };
-  const staying = stayingHosts(relocator);
-  const unmarked = staying.filter((node) => lacksMarks(relocator, node));
-  if (unmarked.length > 0 && nowUs < (leaving.awaitsMarksSinceUs ?? nowUs) + MARKS_WAIT_US) {
-    const waits = `waits until the VMs of node ${unmarked.join(", node ")} can run on without a quorum`;
-    return { left, waits, mayGo: false };
-  }
   const isNext = nowUs < leaving.sinceUs + OTHERS_WAIT_US;
   const dependent = busy.filter((node) => isNext || !staying.includes(node));
   if (dependent.length === 0) return { left, waits: null, mayGo: true };
@@ -93,7 +100,10 @@ function mayStay(host: VmHostState, facts: VmFacts, nowUs: number): boolean {
   // The VM is shut down, but that cannot be stored. It can start elsewhere only after this node has left and is fenced.
   if (isRefused && facts.instance === null && facts.record?.released?.to === null) return true;
   if (!staysBehind(host, facts)) return false;
-  const isNoted = facts.record?.returns !== true || facts.saved?.returns === true;
+  const { record, saved } = facts;
+  const isNoted =
+    (record?.returns !== true || saved?.returns === true) &&
+    (record?.unprotected?.stays !== true || saved?.unprotected?.stays === true);
   return isNoted || isRefused;
 }
 
@@ -112,13 +122,20 @@ function hasVms({ cluster: { reports } }: RelocatorState, node: NodeId): boolean
   return reports[node]?.copies.some(({ placement, stays }) => placement !== null && stays !== true) === true;
 }
 
-/** A hold is never marked, and neither is a VM that relies on the watchdog. */
-function lacksMarks({ cluster }: RelocatorState, node: NodeId): boolean {
-  const { instances, records } = indexOf(cluster).at.get(node) ?? {};
-  return [...(instances?.values() ?? [])].some(({ vm, placement, unprotected }) => {
-    const record = records?.get(vm);
-    if (placement === null || unprotected === true) return false;
-    return record === undefined || (record.started?.hold === undefined && !reliesOnWatchdog(record));
+/**
+ * Whether a VM that runs on one of these hosts, or may be started there in a moment, still needs its lease. A VM that
+ * relies on the watchdog is never marked.
+ */
+function lacksMarks(
+  { config }: VmHostState,
+  { cluster }: RelocatorState,
+  staying: readonly NodeId[],
+): boolean {
+  const { newest, at } = indexOf(cluster);
+  return newest.values().some(({ node, record }) => {
+    if (record.wanted !== "running" || reliesOnWatchdog(record)) return false;
+    if (!staying.includes(node) && bindingOf(record, config.rules) !== null) return false;
+    return !staying.some((each) => at.get(each)?.instances.get(record.vm)?.unprotected === true);
   });
 }
 

@@ -28,6 +28,7 @@ const POLICIES: ReadonlySet<string> = new Set([
   "onlyByTool",
   "mayHaveBooted",
   "handedBack",
+  "soleHost",
 ]);
 
 /** Returns the entry with that name. It checks for an own property, because a VM may be called `constructor`. */

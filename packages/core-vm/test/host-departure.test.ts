@@ -219,7 +219,7 @@ describe("the departure of a host", () => {
     expect(ask({ 2: { busy: true }, 3: { busy: true } }).mayGo).toBe(true);
     // A host that was stopped at the same moment would not have reported it yet.
     expect(ask({ 2: { busy: true }, 3: { busy: true } }, 0).mayGo).toBe(false);
-    const needed = ask({ 2: { leaving: true, busy: true }, 3: {} }, 12);
+    const needed = ask({ 2: { leaving: true, busy: true }, 3: {} }, 22);
     expect(needed.waits).toMatch(mentioning("node 2", "vote"));
     expect(needed.mayGo).toBe(false);
     expect(ask({ 2: { leaving: true }, 3: { leaving: true } }).mayGo).toBe(true);
@@ -236,6 +236,8 @@ describe("the departure of a host", () => {
       waits: mentioning("node 2", "quorum"),
     });
     expect(ask({ 2: { busy: true } }, 22).mayGo).toBe(true);
+    // The VM that was shut down here is about to be started there.
+    expect(ask({ 2: {} }, 12).mayGo).toBe(false);
   });
 
   it("counts the witness's vote", () => {

@@ -243,6 +243,8 @@ export const VmRecordSchema = z.object({
       revision: z.int().min(0),
       stage: z.enum(["asked", "open", "ending"]),
       cause: MarkCauseSchema.optional(),
+      /** Quorate was stopped on the host and has left the VM running, so the host is silent on purpose. */
+      stays: z.boolean().optional(),
     })
     .optional(),
   /**

@@ -209,6 +209,7 @@ export function noteReturns({ state, nowUs }: VmContext): void {
   const all = activeVms(state);
   const goes = state.leaving !== null && isEmptied(state);
   for (const facts of all) {
+    noteStays(state, facts, nowUs);
     const { record, instance } = facts;
     if (record === null || record.released !== null) continue;
     const runs = (instance?.state === "running" || instance?.held === true) && !isUnprotected(facts);
@@ -218,6 +219,16 @@ export function noteReturns({ state, nowUs }: VmContext): void {
     const { returns: _before, ...rest } = record;
     facts.record = returns ? { ...rest, returns } : rest;
   }
+}
+
+/** Keeps every later master from switching this host off for another VM, until Quorate is back with a lease. */
+function noteStays(state: VmHostState, facts: VmFacts, nowUs: number): void {
+  const { record } = facts;
+  if (record?.unprotected?.cause === undefined) return;
+  const stays = staysUnprotected(state, facts);
+  if (stays === (record.unprotected.stays === true)) return;
+  if (!stays && leaseVerdict(state, nowUs) !== "yes") return;
+  facts.record = { ...record, revision: record.revision + 1, unprotected: { ...record.unprotected, stays } };
 }
 
 /** Whether the VM may keep the watchdog armed, which nothing feeds while the node is away. */

@@ -112,7 +112,8 @@ export function needsNoMoreProof(context: RelocatorContext, node: NodeId, record
 export function soleHostOf(context: RelocatorContext, vm: VmId): NodeId | undefined {
   const newest = newestRecord(context, vm);
   if (newest?.record.storage !== "local" || newest.record.soleHost !== newest.node) return undefined;
-  return newest.record.released?.to == null && answered(context, newest.node) ? newest.node : undefined;
+  const isConfirmed = recordAt(context, newest.node, vm)?.soleHost === newest.node;
+  return newest.record.released?.to == null && isConfirmed ? newest.node : undefined;
 }
 
 /** Watchdog timeouts are whole seconds, and a driver may add one more. */

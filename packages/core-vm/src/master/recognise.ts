@@ -161,6 +161,11 @@ function findOwner(context: RelocatorContext, vm: VmId): Found | null {
     return foundAt(best, "all nodes have reported, and none knows of a later placement");
   }
   if (newest !== null && waitsForMemory(context, newest, best !== undefined && newer)) return null;
+  // Only the cluster's records may show that the VM runs on at a silent host. Without an owner it would be destroyed there.
+  if (!everybody && !isDesiredRead(context)) {
+    if (newest?.record.wanted === "running") waitsForDesired(context, vm);
+    return null;
+  }
   const placement = best !== undefined && newer ? best.placement : known;
   const why =
     best === undefined ? "no host reports that it runs" : "it may have been assigned to another host since";

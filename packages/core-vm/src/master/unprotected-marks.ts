@@ -29,13 +29,16 @@ export function mayRunUnprotected(context: RelocatorContext, node: NodeId, vm: V
 /** Every waiting VM asks for these hosts, and finding them takes a pass over all VMs. */
 const WITHOUT_FAILOVER = new WeakMap<VmIndex["newest"], ReadonlySet<NodeId>>();
 
-/** Neither a bound VM nor a released one counts. Like any unmanaged VM, they hold up no failover. */
+/** A bound VM counts only if a stop of Quorate has left it running. A released one holds up no failover, like any unmanaged VM. */
 export function hasUnprotected({ known: { newest } }: RelocatorContext, node: NodeId): boolean {
   const find = () =>
     new Set(
       newest
         .values()
-        .filter(({ record }) => givesUpFailover(record) && !runsHandedBack(record))
+        .filter(
+          ({ record }) =>
+            (givesUpFailover(record) || record.unprotected?.stays === true) && !runsHandedBack(record),
+        )
         .map((each) => each.node),
     );
   return WITHOUT_FAILOVER.getOrInsertComputed(newest, find).has(node);

@@ -193,7 +193,9 @@ export class RecordsCache {
     if (kind === "definition") writes.push(writeOf(basis, DEFINITIONS_KEY, null));
     // An operator or a stopping host waits for such a mark, so it is committed even if the quorum needs the witness.
     const isAwaited = changes.some(
-      ({ desired: { record } }) => record.unprotected?.stage === "asked" && givesUpFailover(record),
+      ({ desired: { record } }) =>
+        givesUpFailover(record) &&
+        record.unprotected?.revision !== desiredOf(this.desired, record.vm)?.record.unprotected?.revision,
     );
     const isOptional = kind === "upkeep" && !isAwaited;
     return { writes, texts: changes.flatMap(({ xml }) => xml ?? []), isOptional };

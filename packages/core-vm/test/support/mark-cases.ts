@@ -5,7 +5,7 @@ import { possibleHolders } from "../../src/master/queries.ts";
 import { queryContext } from "../../src/master/query-context.ts";
 import type { HostBench } from "./host-bench.ts";
 import { asking, commit, confirm, entryOf, LOCAL, marked, savedOn, THIS_RELEASE } from "./marked.ts";
-import { MasterBench, OLD, record, withRunningVm } from "./master-bench.ts";
+import { instance, MasterBench, OLD, record, withRunningVm } from "./master-bench.ts";
 
 const ALL = [1, 2, 3];
 const OPEN = { revision: 2, unprotected: { revision: 2, stage: "open" } } as const;
@@ -108,6 +108,29 @@ export const CASES: Record<string, () => boolean> = {
     const shared = afterCommand(stored, before, { by: null, settings: { storage: "shared" } });
     const local = afterCommand(stored, shared, { by: null, settings: { storage: "local" } });
     return withDesired(stored, local).record.soleHost === undefined;
+  },
+  "a host on which a stop has left a VM running is not switched off": () => {
+    const bench = marked(LOCAL, "bound");
+    bench.input({ kind: "leave", leftUs: 600_000_000, hostStaysUp: true });
+    bench.answerAll();
+    const master = new MasterBench({ devices: [2] });
+    master.fence(2);
+    master.replica(
+      [savedOn(bench), record({ vm: "b", gated: false })].map((each) => ({ node: 2, record: each })),
+    );
+    master.advance([1, 3], 5_000_000);
+    return master.asked.length === 0 && master.state.blocked["b"]?.code === "VM_NEEDS_HUMAN";
+  },
+  "a master that reads a mark late leaves the VM to its returning host": () => {
+    const master = new MasterBench();
+    master.input({ kind: "desired", changed: [], isComplete: true, term: 0 });
+    master.fence(2);
+    master.replica([{ node: 2, record: record() }]);
+    master.advance([1, 3], 5_000_000);
+    commit(master, entryOf(record(OPEN)));
+    master.hosts.set(2, { copies: [instance({ wasOut: true })], records: [record(OPEN)], change: {} });
+    master.advance(ALL);
+    return master.orderTo(2)?.kind === "run";
   },
   "a new VM with a local disk has a sole host": () => soleHostOfNew(undefined) === 2,
   "a new VM with a forgotten one's name has no sole host": () =>

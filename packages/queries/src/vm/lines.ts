@@ -1,5 +1,4 @@
 import {
-  bindingOf,
   type DiskDoubt,
   fullDiskText,
   gainsByMigration,
@@ -32,6 +31,7 @@ import { leftoverNotes } from "./leftovers.ts";
 import { replicateNotes } from "./replicate-hint.ts";
 import { replicationsByVm } from "./replication.ts";
 import { stateText, VmStates } from "./state.ts";
+import { runsWithoutQuorumOf, watchedHosts, withoutQuorum } from "./without-quorum.ts";
 import { stopNotes } from "./stops.ts";
 import { migrationText } from "./migration-text.ts";
 
@@ -75,6 +75,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
   }));
   const conflicts = byName(master?.diskConflicts);
   const rules = new Map(own.rules?.map(({ vm, ...rest }) => [vm, rest]));
+  const watched = watchedHosts(newest.values());
   const unprotectedWriters = unprotectedOnSan(newest);
   const replications = replicationsByVm(master?.replicated ?? own.replicated ?? [], (host) =>
     states.isCurrent(host),
@@ -149,7 +150,9 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
             ? null
             : record.watchdogUs / 1_000_000,
         unprotected: isLeftUnprotected(record),
-        ...runsWithoutQuorumOf(record, own.rules),
+        ...(watched.has(node ?? stored.node)
+          ? { resetsWithHost: true }
+          : runsWithoutQuorumOf(record, own.rules)),
         ...(own.followsTools === true && { followsTools: true }),
         ...(heldOn === undefined ? {} : { heldOn }),
         ...(record.move === undefined ? {} : { move: record.move }),
@@ -363,15 +366,6 @@ function obstaclesOf(named: readonly string[], record: VmRecord): string[] {
   return [...(givesUpFailover(record) ? [why] : []), ...ungatedOf(named, record)];
 }
 
-/** A VM that runs under no mark of Quorate's own is described as it will be once it has one. */
-function runsWithoutQuorumOf(record: VmRecord, rules: KnownVms["rules"]): Pick<VmLine, "runsWithoutQuorum"> {
-  const { released, unprotected, fencedByStorage, watchdogUs } = record;
-  const hasOwn = released === null && !isLeftUnprotected(record);
-  const next = fencedByStorage === true || watchdogUs !== undefined ? null : bindingOf(record, rules);
-  const cause = hasOwn ? (unprotected?.stage === "open" ? unprotected.cause : null) : next;
-  return cause == null ? {} : { runsWithoutQuorum: cause };
-}
-
 function ungatedOf(named: readonly string[], { gated, started }: VmRecord): string[] {
   if (named.length > 0) return [...new Set(named)];
   if (!gated) return ["Quorate cannot cut off all of its disks and networks"];
@@ -401,11 +395,6 @@ const COLUMNS: readonly { title: string; of: (line: VmLine, hosts: HostNames) =>
   { title: "WITHOUT QUORUM", of: withoutQuorum },
   { title: "RELOCATABLE", of: relocatable },
 ];
-
-/** Says what becomes of the VM when its host loses the quorum. */
-function withoutQuorum({ unprotected, runsWithoutQuorum }: VmLine): "runs on" | "pauses" {
-  return unprotected || runsWithoutQuorum !== undefined ? "runs on" : "pauses";
-}
 
 /** Returns the RELOCATABLE column, which shows before any failure whether the VM could fail over. */
 export function relocatable(line: VmLine) {

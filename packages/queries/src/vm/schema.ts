@@ -117,6 +117,10 @@ const VmLineSchema = z
     runsWithoutQuorum: MarkCauseSchema.optional().describe(
       "Why it runs on without a quorum although no operator has asked for that: `disk` if only its host has its disk, `network` if it is on its host's own network, `departure` if the stop of another host has taken the quorum away. Missing: it is paused, unless it is `unprotected`.",
     ),
+    resetsWithHost: z
+      .boolean()
+      .optional()
+      .describe("True if a VM on its host relies on the watchdog, which resets that host without a quorum."),
     followsTools: z
       .boolean()
       .optional()

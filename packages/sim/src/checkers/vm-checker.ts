@@ -1,4 +1,13 @@
-import { bindingOf, isLeftUnprotected, newestRecordOf, type NodeId, quorumOf, type VmAssignment, type VmRecord, type VmRules } from "@quorate/contracts";
+import {
+  bindingOf,
+  isLeftUnprotected,
+  newestRecordOf,
+  type NodeId,
+  quorumOf,
+  type VmAssignment,
+  type VmRecord,
+  type VmRules,
+} from "@quorate/contracts";
 import type { VmStep } from "@quorate/core-vm";
 import type { LocalImages } from "../vm/local-images.ts";
 import type { Checker } from "./checker.ts";
@@ -243,7 +252,9 @@ export class VmChecker {
       const at = hosts.filter((host) => host.serves(vm) && instanceOn(host)?.hold === undefined);
       if (at.length === 0 && this.waitsForRemovedHost(hosts, vm)) return [];
       if (at.length !== 1) return [`${vm} runs on ${at.length} nodes`];
-      return this.canConfirm(hosts) ? at.flatMap((host) => wrongGateOf(host, vm, this.world.vmsConfig?.rules)) : [];
+      return this.canConfirm(hosts)
+        ? at.flatMap((host) => wrongGateOf(host, vm, this.world.vmsConfig?.rules))
+        : [];
     }
     return hosts.flatMap((host) => {
       const instance = instanceOn(host);
@@ -303,14 +314,15 @@ export class VmChecker {
 }
 
 /** With a quorum, a VM's gates are endless only if it is bound or an operator wants that. A SAN exempts a bound one. */
-function wrongGateOf({ id, disk, vmKernel, nodeGates }: Host, vm: string, rules: readonly VmRules[] | undefined): string[] {
+function wrongGateOf(
+  { id, disk, vmKernel, nodeGates }: Host,
+  vm: string,
+  rules: readonly VmRules[] | undefined,
+): string[] {
   const record = disk.vmInventory.records.find((each) => each.vm === vm);
   if (record === undefined || isLeftUnprotected(record) || !nodeGates.open) return [];
   const isOnSan = record.fencedByStorage === true || record.started?.fencedByStorage === true;
-  const isBound =
-    bindingOf(record, rules) !== null &&
-    !isOnSan &&
-    record.watchdogUs === undefined;
+  const isBound = bindingOf(record, rules) !== null && !isOnSan && record.watchdogUs === undefined;
   if (vmKernel?.isEndless(vm) === isBound) return [];
   return [`${vm} on node ${id} would ${isBound ? "be paused" : "run on"} without a quorum`];
 }

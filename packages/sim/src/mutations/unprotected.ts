@@ -2,7 +2,7 @@ import { edit, guards, seedsOf } from "./mutation.ts";
 
 const VM = "packages/core-vm/src";
 const UNHEARD = [seedsOf("machines-unprotected-unheard", 150), seedsOf("machines-mixed-unprotected", 100)];
-const CASES = [seedsOf("mark-cases", 16)];
+const CASES = [seedsOf("mark-cases", 18)];
 const HOST = `${VM}/agent/protection.ts`;
 const MARKS = `${VM}/master/unprotected-marks.ts`;
 const QUERIES = `${VM}/master/queries.ts`;
@@ -46,14 +46,27 @@ export const UNPROTECTED = guards({
     edits: edit(MARKS, "isPreviousRelease(reports[each]) || ", ""),
     attempts: CASES,
   },
+  "stopped-host-keeps-its-power": {
+    rule: "A host on which a stop of Quorate has left a VM running is not switched off for another VM.",
+    edits: edit(MARKS, " || record.unprotected?.stays === true", ""),
+    attempts: CASES,
+  },
+  "records-before-disowning": {
+    rule: "A master that has not read the records takes no VM from a silent host, which may have a mark for it.",
+    edits: edit(`${VM}/master/recognise.ts`, "!everybody && !isDesiredRead(context)", "false"),
+    attempts: CASES,
+  },
   "sole-host-is-noted": {
     rule: "A silent host is ruled out for a VM with a local disk only if its record says that no other was given it.",
-    edits: edit(QUERIES, " || newest.record.soleHost !== newest.node", ""),
+    edits: [
+      ...edit(QUERIES, " || newest.record.soleHost !== newest.node", ""),
+      ...edit(QUERIES, "vm)?.soleHost === newest.node", "vm) !== null"),
+    ],
     attempts: CASES,
   },
   "sole-host-has-answered": {
     rule: "Only the host's own answer shows that a VM's disk is still local.",
-    edits: edit(QUERIES, " && answered(context, newest.node) ? newest.node", " ? newest.node"),
+    edits: edit(QUERIES, " && isConfirmed ? newest.node", " ? newest.node"),
     attempts: CASES,
   },
   "sole-host-ends-with-a-move": {

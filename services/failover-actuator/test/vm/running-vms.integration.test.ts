@@ -74,11 +74,9 @@ describe("a running VM that was switched to a disk which cannot be gated", () =>
       "the gates were renewed",
       () => host.components.vmLoop.host.vms["vm1"]?.open.storage === true,
     );
-    // The gates are closed first, so that the check does not rely on the previous incarnation's lease.
-    host.publishQuorum({ out: true });
-    await until("it is shut", () => !host.isOpen(1));
-    host.publishQuorum({ out: false });
-    await until("it is reachable again", () => host.isOpen(1) && host.state("vm1") === "running");
+    // A gate that was only found open has no renewal of this incarnation.
+    await until("it is renewed", () => (host.components.vmLoop.host.vms["vm1"]?.renewedUntilUs ?? 0) > 0);
+    expect([host.isOpen(1), host.state("vm1")]).toEqual([true, "running"]);
     await until("it is told", () =>
       host.components.domains.problems.some(({ message }) => message.includes("vm1: ")),
     );
