@@ -105,6 +105,21 @@ describe("vm adopt", () => {
     expect(() => plan(domains, { master: null })).toThrow(refusal("NOT_MASTER", "quorate status"));
   });
 
+  it("leaves a VM in a shared_mount or on NAT alone while a host runs 1.1.0, unless its disk is local", () => {
+    const hosts = { ...HOSTS, reports: [{ node: 1, features: ["lease-grace"] }] };
+    const leaving = { ...LEAVING, obstacles: [{ why: "its disk", hint: "", isInPlace: true as const }] };
+    const on = (kind: string, hostNetworks?: string[]) => {
+      const disks = [{ target: "vda", kind, source: "/a" }];
+      const meaning = { memoryMib: 1, vcpus: 1, disks, obstacles: [], hostNetworks };
+      return plan([domain("a", { meaning, leaving: kind === "network" ? LEAVING : leaving })], { hosts })[0];
+    };
+    expect([on("shared-mount"), on("network", ["default"]), on("local", ["default"])]).toMatchObject([
+      { kind: "stay" },
+      { kind: "stay" },
+      { kind: "keep", why: "its disk" },
+    ]);
+  });
+
   it("has nothing to do for a VM that was adopted in place, until it may leave", () => {
     const kindOf = (change: Partial<VmRecord>, more: Partial<AdoptionFacts> = {}) => {
       const records = [{ ...HALF_ADOPTED, ...change }];

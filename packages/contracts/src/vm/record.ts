@@ -10,8 +10,13 @@ import { DiskMoveSchema } from "./disk-move.ts";
 const LETTER = String.raw`[A-Za-z0-9]|[^\p{ASCII}\p{C}\p{Z}]`;
 const VM_NAME = new RegExp(`^(?:${LETTER})(?:(?:${LETTER}|[_.+ -]){0,61}(?:${LETTER}|[_.+-]))?$`, "u");
 
+/** Files are named after a VM. 63 code units are at most 189 bytes, which leaves room for a suffix. */
+function isVmName(name: string): boolean {
+  return VM_NAME.test(name) && name.length <= 63;
+}
+
 /** A VM's name in libvirt. The API's document gets no pattern, because many clients cannot compile `\p`. */
-export const VmIdSchema = z.string().refine((name) => VM_NAME.test(name), "Invalid name of a VM");
+export const VmIdSchema = z.string().refine(isVmName, "Invalid name of a VM");
 export type VmId = z.infer<typeof VmIdSchema>;
 
 /**

@@ -19,7 +19,7 @@ import {
 import type { Arrival, PlanArrival } from "../planner/plan-arrival.ts";
 import { unknownDomain } from "./unmanaged-domain.ts";
 import { objectionToReuse } from "./reused-name.ts";
-import { type HostVersions } from "./view.ts";
+import { type HostVersions, needOfAllHosts, networkDefault } from "./view.ts";
 import { objectionToName } from "./taken.ts";
 
 export interface AdoptionHost {
@@ -126,14 +126,33 @@ function* planDomain(
   const objection = earlier === undefined ? null : objectionToReuse(facts.hosts, earlier.record);
   if (objection !== null) return stay(objection.message, objection.hint);
   if (facts.master === null) throw noMaster();
+  const ofOlderHosts = meaning.disks.some(({ kind }) => kind === "local")
+    ? null
+    : objectionBesideOlderHost(facts, domain);
+  if (ofOlderHosts !== null) return stay(ofOlderHosts.message, ofOlderHosts.hint);
+  const networks = networkDefault(facts.hosts).keepsNetworks === true ? meaning.hostNetworks : undefined;
   const reasons = [
     ...leaving.obstacles.flatMap(({ why, isInPlace }) => (isInPlace === true ? why : [])),
-    ...(meaning.hostNetworks === undefined ? [] : [hostNetworksText(meaning.hostNetworks)]),
+    ...(networks === undefined ? [] : [hostNetworksText(networks)]),
   ];
   if (reasons.length > 0) return { kind: "keep", why: reasons.join("; ") };
   const [first] = leaving.obstacles;
   if (first !== undefined) return stay(leaving.obstacles.map(({ why }) => why).join("; "), first.hint);
   return yield* planMigration(facts, loads, { vm, ...meaning, ...leaving });
+}
+
+/** A host with 1.1.0 would move a VM off its network, or migrate its process in a `shared_mount` to another user. */
+function objectionBesideOlderHost(
+  { hosts }: AdoptionFacts,
+  { meaning, leaving }: DiscoveredDomain,
+): QuorateError | null {
+  const isInPlace = leaving?.obstacles.some((each) => each.isInPlace === true) === true;
+  const isInSharedMount = isInPlace && meaning?.disks.some(({ kind }) => kind === "shared-mount") === true;
+  const wouldLeaveNetwork =
+    meaning?.hostNetworks !== undefined && networkDefault(hosts).keepsNetworks !== true;
+  return isInSharedMount || wouldLeaveNetwork
+    ? needOfAllHosts(hosts, "Adopting this VM where it runs")
+    : null;
 }
 
 /** The host could not confirm the VM's placement either, and would pause it. */

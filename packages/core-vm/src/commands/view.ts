@@ -79,7 +79,7 @@ export function requireManaged(view: CommandView, vm: VmId): StoredRecord {
 export function networkDefault({
   nodes,
   reports,
-}: Pick<CommandView, "nodes" | "reports">): Pick<VmRecord, "keepsNetworks"> {
+}: Pick<HostVersions, "nodes" | "reports">): Pick<VmRecord, "keepsNetworks"> {
   const hasOlderHost = reports.some((report) => nodes.includes(report.node) && isPreviousRelease(report));
   return { keepsNetworks: hasOlderHost ? undefined : true };
 }

@@ -1,5 +1,5 @@
 /** Decides which of libvirt's domains are Quorate's, and what should become of each. */
-import type { NodeId, SeenDomain, VmRecord } from "@quorate/contracts";
+import { isAdoptedProcess, type NodeId, type SeenDomain, type VmRecord } from "@quorate/contracts";
 import type { VmHostState } from "../agent/state.ts";
 import type { DesiredVms, StoredRecord } from "../cluster/cluster-vms.ts";
 import { definitionSerial, desiredOf } from "../desired.ts";
@@ -53,7 +53,7 @@ export function domainViews(sources: ViewSources, domains: readonly SeenDomain[]
     const view = (of: string, goal: DomainGoal): DomainView => ({
       vm,
       uuid: of,
-      goal: isInTransit(sources, vm) ? { kind: "busy" } : goal,
+      goal: isInTransit(sources, vm) || isNeeded(sources, vm, goal) ? { kind: "busy" } : goal,
       listed: byUuid.get(of) ?? null,
       baseline: baselines.get(of) ?? null,
     });
@@ -72,6 +72,12 @@ export function domainViews(sources: ViewSources, domains: readonly SeenDomain[]
           baseline.vm === vm && (followsTools || baseline.isToRelease !== true);
     return isOurs ? [...former, view(uuid, goalOf(sources, stored, uuid))] : former;
   });
+}
+
+/** libvirt deletes the TPM state of a process that it has started itself, if that ends without a definition. */
+function isNeeded({ host }: ViewSources, vm: string, goal: DomainGoal): boolean {
+  const { record = null, instance = null } = host.vms[vm] ?? {};
+  return goal.kind === "absent" && instance !== null && record !== null && isAdoptedProcess(record);
 }
 
 function formerGoal({ host }: ViewSources, { node, record }: StoredRecord): DomainGoal {

@@ -114,6 +114,13 @@ function dropGeneratedSocket(channel: Element): void {
   if (LIBVIRT_SOCKET_PATH.test(source?.getAttribute("path") ?? "")) source?.removeAttribute("path");
 }
 
+/** For a process that keeps libvirt's user through a live migration, and is transient on the target. */
+export function withPersistentTpm(xml: string): string {
+  const domain = parseDomain(xml, "the running VM");
+  for (const tpm of devicesOf(domain, "tpm")) if (isEmulated(tpm)) persistTpmState(tpm);
+  return new XMLSerializer().serializeToString(domain);
+}
+
 /** By default, libvirt deletes the TPM state of a transient domain when the domain stops. */
 function persistTpmState(tpm: Element): void {
   const backend = child(tpm, "backend");

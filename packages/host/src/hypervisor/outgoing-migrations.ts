@@ -9,7 +9,7 @@ import type { HostResources } from "./host-resources.ts";
 import { currentJob } from "./guest-checks.ts";
 import type { LiveVm, MemoryDestination, MigrationResult, MigrationTarget } from "./hypervisor.ts";
 import { parseDomain } from "../definition/parse-domain.ts";
-import { isStartedOutside, prepareDefinition } from "../definition/prepare-definition.ts";
+import { isStartedOutside, prepareDefinition, withPersistentTpm } from "../definition/prepare-definition.ts";
 import { vmNumber } from "../definition/vm-number.ts";
 import type { MigrationTracker } from "./migration-tracker.ts";
 import { resolveDefinition } from "../definition/resolve-definition.ts";
@@ -168,7 +168,7 @@ export class OutgoingMigrations {
       const changed = xml === "" ? null : withPreparedDisks(xml, definition, knowsErrorDefaults);
       return changed === null ? null : { xml: changed, isAdopted: false };
     }
-    if (keepsUser) return { xml, isAdopted: true };
+    if (keepsUser) return { xml: withPersistentTpm(xml), isAdopted: true };
     const uuid = uuidOf(xml) ?? "";
     // The NICs and storage must match the stored definition, from which the target's gates are loaded.
     const resolved = await resolveDefinition(xml, name, this.#resources);

@@ -1,5 +1,6 @@
 /** What the hosts' libvirt keeps of managed VMs, for `vm list`, `vm show` and `status`. */
 import {
+  isAdoptedProcess,
   type Leftover,
   type NodeId,
   type Problem,
@@ -8,10 +9,15 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 
-type Found = Leftover & { readonly node: NodeId };
+type Found = Leftover & { readonly node: NodeId; readonly isNeeded: boolean };
 
 function foundIn(reports: readonly VmReport[]): Found[] {
-  return reports.flatMap(({ node, leftovers = [] }) => leftovers.map((each) => ({ ...each, node })));
+  return reports.flatMap(({ node, records, leftovers = [] }) =>
+    leftovers.map((each) => {
+      const isNeeded = records.some((record) => record.vm === each.vm && isAdoptedProcess(record));
+      return { ...each, node, isNeeded };
+    }),
+  );
 }
 
 function particularsOf({ autostart, hasSavedState, differences = [] }: Leftover): string[] {
@@ -30,9 +36,12 @@ function descriptionOf(found: Found): string {
   return `on node ${found.node} has ${kind} definition of ${found.vm}${more}, which Quorate does not use`;
 }
 
-function remedyOf({ vm, handle = vm, node }: Found): string {
+function remedyOf({ vm, handle = vm, node, isNeeded }: Found): string {
   const takeOver = `virsh dumpxml --inactive --security-info ${quotedForShell(handle)} | quorate vm define -`;
-  return `If you edited it, take it over on node ${node} (${takeOver}). Then remove it there: ${undefineCommand(handle)}`;
+  const edit = `If you edited it, take it over on node ${node} (${takeOver}).`;
+  return isNeeded
+    ? `${edit} Keep it while the VM runs in libvirt's process, whose snapshots and TPM state depend on it.`
+    : `${edit} Unless you need its snapshots, remove it there: ${undefineCommand(handle)}`;
 }
 
 /** The notes for each VM, by its name. */

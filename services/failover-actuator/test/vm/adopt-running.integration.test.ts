@@ -1,5 +1,5 @@
 import { UNGATED_PROCESS_NOTE } from "@quorate/contracts";
-import { vmNumber, prepareDefinition } from "@quorate/host";
+import { libvirtAccount, prepareDefinition, vmNumber } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { configFor, definitionOf, VMS_CONFIG, type VmHost, VmSite, uuidOf } from "./support/vm-site.ts";
@@ -63,6 +63,16 @@ describe("a VM that was started through libvirt directly", () => {
     host.kernel.kill(LIBVIRTS);
     host.libvirt.end("vm2");
     await until("the last of libvirt's own has ended, and its user is shut out", () => !passes(LIBVIRTS));
+  });
+
+  it("keeps libvirt's user admitted while its storage connection is down", async () => {
+    await until("it is seen", () => host.components.vmLoop.host.unmanagedDomains["vm1"] !== undefined);
+    await take(1, true);
+    await until("a master has spoken of it", () => host.isOpen(1));
+    host.kernel.kill(LIBVIRTS);
+    host.components.ruleset.recheckOutsiders();
+    await host.components.ruleset.load();
+    expect(passes(libvirtAccount().user)).toBe(true);
   });
 
   it("is adopted again under its name after it was forgotten", async () => {

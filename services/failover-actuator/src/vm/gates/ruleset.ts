@@ -27,6 +27,7 @@ type OpenGates = VmGateInspection["open"];
 export class GateRuleset {
   readonly #gate: VmGate;
   readonly #isInUse: (vm: string) => boolean;
+  readonly #needsLibvirtUser: () => boolean;
   readonly #vms = new Map<string, GatedVm>();
   readonly #namesByNumber = new Map<number, string>();
   /** The storage endpoints, keyed by address and port. */
@@ -56,8 +57,12 @@ export class GateRuleset {
   #isRequired = false;
   #admitsLibvirtUser = false;
 
-  /** A VM for which `isInUse` is false gives up its number to another VM that needs it, for example after a rename. */
-  constructor(gate: VmGate, isInUse: (vm: string) => boolean) {
+  /**
+   * A VM for which `isInUse` is false gives up its number to another VM that needs it, for example after a rename.
+   * `needsLibvirtUser` tells whether a managed VM reaches its storage as libvirt's user.
+   */
+  constructor(gate: VmGate, isInUse: (vm: string) => boolean, needsLibvirtUser = () => false) {
+    this.#needsLibvirtUser = needsLibvirtUser;
     this.#gate = gate;
     this.#isInUse = isInUse;
   }
@@ -292,7 +297,7 @@ export class GateRuleset {
       // The rule would cut the kernel off from its LUNs. The lease still covers every connection of a VM (ADR 16).
       .filter((endpoint) => !this.#isKernelPortal(endpoint));
     const libvirtUser = networks.length === 0 ? undefined : libvirtAccount().user;
-    const admittedUsers = this.#admitsLibvirtUser ? [libvirtAccount().user] : [];
+    const admittedUsers = this.#admitsLibvirtUser || this.#needsLibvirtUser() ? [libvirtAccount().user] : [];
     const options = { libvirtUser, admittedUsers };
     const wanted = JSON.stringify([vms, endpoints, networks, options]);
     if (wanted === this.#loaded) return;

@@ -1,7 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import {
   dataMibOf,
-  hasPlainDisk,
   hasSafeDefaults,
   MIGRATION_PORTS,
   type MigrationNote,
@@ -98,7 +97,12 @@ export class Migrations {
 
   #isInSharedMount(vm: VmId): boolean {
     const record = this.#options.recordOf(vm);
-    return record?.storage === "shared" && hasPlainDisk(record);
+    const running = record === null ? undefined : this.#options.definitions.peek(runningDefinition(record));
+    const disks = running?.parsed.disks ?? [];
+    if (disks.some(({ kind }) => kind === "local")) return false;
+    return disks.some(
+      ({ kind, images }) => kind === "shared-mount" && images.some(({ storage }) => storage === undefined),
+    );
   }
 
   /** Resolves once libvirt has removed the source of the VM's migration. */

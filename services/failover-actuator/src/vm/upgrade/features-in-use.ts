@@ -5,6 +5,7 @@ import {
   hasPlainDisk,
   isAdoptedProcess,
   isAsciiName,
+  keptNetworksOf,
   quotedForShell,
   SAFE_DEFAULTS,
   type VmsConfig,
@@ -23,6 +24,7 @@ export function featuresInUse(
     ...namesInUse(inventory),
     ...sharedFilesInUse(inventory),
     ...diskMovesInUse(inventory),
+    ...networksInUse(inventory, machines),
   ];
 }
 
@@ -92,4 +94,17 @@ function diskMovesInUse({ reports }: Pick<Inventory, "reports">): FeatureInUse[]
     message: `A move of ${vm} with its disks has not ended yet.`,
     remedy: `Wait for its end, which needs both hosts. See: quorate vm show ${quotedForShell(vm)}`,
   }));
+}
+
+/** 1.1.0 would move such a VM, and its record would then count as one that may leave. */
+function networksInUse(inventory: Pick<Inventory, "all">, machines: Rules): FeatureInUse[] {
+  return inventory
+    .all()
+    .map(({ record }) => record)
+    .filter((record) => record.wanted !== "undefined" && keptNetworksOf(record, machines?.rules).length > 0)
+    .map(({ vm }) => ({
+      feature: SAFE_DEFAULTS,
+      message: `${vm} has to stay on its host's own network.`,
+      remedy: `Allow it to leave: quorate vm policy ${quotedForShell(vm)} --leave-network yes`,
+    }));
 }

@@ -6,6 +6,7 @@ import { monotonicUs } from "@quorate/runtime";
 import type { VmDrivers } from "../../drivers.ts";
 import { ConfiguredWatchdog } from "../fencing/configured-watchdog.ts";
 import { PowerDevices } from "../fencing/power-devices.ts";
+import { hasAdoptedNetworkDisk } from "../gates/adopted-processes.ts";
 import { GateRuleset } from "../gates/ruleset.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { Definitions } from "../inventory/definitions.ts";
@@ -58,7 +59,11 @@ export function createHostParts(
 ): HostParts {
   const node = context.nodeId;
   const hypervisor = drivers.hypervisor(settings.machines);
-  const ruleset = new GateRuleset(gate, (vm) => isActive(later().vmLoop.host, vm));
+  const ruleset: GateRuleset = new GateRuleset(
+    gate,
+    (vm) => isActive(later().vmLoop.host, vm),
+    (): boolean => hasAdoptedNetworkDisk(later().vmLoop.host, definitions),
+  );
   const replicas = new Replicas(bus, config, logFailure);
   const definitions = new Definitions(store, async (digest, holder) => {
     const recorded = holder === null ? await later().records.definition(digest) : null;
