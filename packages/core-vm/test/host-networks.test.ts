@@ -39,6 +39,16 @@ describe("a VM on its host's own network", () => {
     expect(isElsewhere(master)).toBe(true);
   });
 
+  it("needs proof that its host is off if it still ran without a lease when the rule was set", () => {
+    const unprotected = { revision: 1, stage: "open", cause: "network" } as const;
+    const master = afterHostLoss({ ...NEW_VM, unprotected }, [{ vm: "a", leaveNetwork: true }]);
+    expect(master.state.blocked["a"]).toMatchObject({ message: mentioning("quorate node confirm-off 2") });
+    expect(isElsewhere(master)).toBe(false);
+    master.input({ kind: "confirm-off", node: 2 });
+    master.advance([1, 3]);
+    expect(isElsewhere(master)).toBe(true);
+  });
+
   it("is moved neither on request nor by a drain, which both name the setting", () => {
     const master = withRunningVm(NEW_VM, { policy: { ...OPEN_POLICY, blocked: [2] } });
     master.input({ kind: "move", vm: "a", to: 3 });

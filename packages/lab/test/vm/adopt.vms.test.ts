@@ -168,7 +168,7 @@ describe.runIf(process.arch === "x64")("vm adopt in place", { timeout: 300_000 }
     );
     const boot = await bootNameOf(product, 2);
     await adoptInPlace("vm2");
-    expect(await on(4, "quorate vm list")).toMatch(/^vm2 .* no: local network$/m);
+    await expect.poll(() => on(4, "quorate vm list"), POLL).toMatch(/^vm2 .* runs on +no: local network$/m);
     const setting = "quorate vm policy vm2 --leave-network yes";
     expect(await said(4, "quorate vm move vm2 4")).toContain(setting);
     await on(4, setting);

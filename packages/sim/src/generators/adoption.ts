@@ -74,7 +74,10 @@ const hostNetworks = inRounds({
     round.at(6, { kind: "vm-move", vm: "vm1", to: 2 });
     round.oneOf(
       () => round.powerCut(10, 1, 16),
-      () => round.isolate(10, 1, 16),
+      () => {
+        round.isolate(10, 1, 16);
+        round.at(10, { kind: "expect-unbroken", vm: "vm1", forUs: round.us(20) });
+      },
       () => round.at(10, { kind: "drain", node: 1, downUs: round.us(12) }),
     );
     round.at(25, { kind: "expect-started", vm: "vm3", times: 1, withinUs: round.us(15) });

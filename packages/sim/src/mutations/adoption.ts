@@ -67,6 +67,12 @@ export const ADOPTION_GUARDS = guards({
     breaks: "liveness",
     attempts: NETWORKS,
   },
+  "host-network-needs-no-lease": {
+    rule: "A VM that its network keeps on its host runs on without a quorum.",
+    edits: edit("packages/contracts/src/vm/binding.ts", '"network" : null', "null : null"),
+    breaks: "liveness",
+    attempts: [seedsOf("host-networks", 10)],
+  },
   "older-vms-leave-their-network": {
     rule: "A VM from 1.1.0 on such a network keeps its failover.",
     edits: edit("packages/contracts/src/vm/host-networks.ts", "?? keepsNetworks !== true", "?? false"),
