@@ -4,6 +4,7 @@ import {
   type Issuer,
   type NodeId,
   QuorateError,
+  quotedForShell,
   type VmId,
   type VmRecord,
 } from "@quorate/contracts";
@@ -58,6 +59,7 @@ export function planDefine(view: CommandView, facts: DefinitionFacts, request: D
   if (restored !== undefined)
     throw new QuorateError("MACHINE_EXISTS", `Quorate manages ${vm} already.`, "It was left as it is.");
   refuseUnmanagedElsewhere(view, vm);
+  refuseDuringDiskMove(view, current.record);
   if (objection !== null) throw objection;
   const replaces = refuseResources(view, others);
   const settings = {
@@ -68,6 +70,21 @@ export function planDefine(view: CommandView, facts: DefinitionFacts, request: D
   };
   const entry = entryWith(view, vm, settings, by);
   return { ...entry, definedFrom, replaces: [...new Set([...(entry.replaces ?? []), ...replaces])] };
+}
+
+/** The new definition would name the source's paths, at which the target may have other files. */
+function refuseDuringDiskMove(
+  { nodes, members = [], reports }: CommandView,
+  { vm, released }: VmRecord,
+): void {
+  const arrival = reports.find(
+    ({ node, diskArrivals }) => members.includes(node) && diskArrivals?.includes(vm),
+  );
+  const awaited = nodes.find((node) => node === released?.disks?.to && !members.includes(node));
+  const to = arrival?.node ?? awaited;
+  if (to === undefined) return;
+  const hint = `Repeat the command when the move has ended. See: quorate vm show ${quotedForShell(vm)}`;
+  throw new QuorateError("MACHINE_BUSY", `${vm} is moving to node ${to} with its disks.`, hint);
 }
 
 export function changedMeanwhile(vm: VmId): QuorateError {

@@ -20,7 +20,7 @@ export interface CommandView {
   readonly nodes: readonly NodeId[];
   /** Undefined until the first quorum status. */
   readonly members: readonly NodeId[] | undefined;
-  readonly reports: readonly Pick<VmReport, "node" | "copies" | "features">[];
+  readonly reports: readonly Pick<VmReport, "node" | "copies" | "features" | "diskArrivals">[];
   readonly desired: DesiredVms;
   readonly followsTools: boolean;
   /** The newest record of the VM on any host's disk. */

@@ -35,8 +35,11 @@ export function formerHostOrder(
   const committed = desiredOf(context.state.cluster.desired?.vms ?? {}, vm)?.record;
   const left = committed?.disksLeft?.find((each) => each.node === node);
   if (left === undefined || !samePlacement(left.to, released?.to)) return null;
-  // The VM was forgotten since, and its successor is defined on those images.
-  if (newestRecord(context, vm)?.node === node) return null;
+  // `vm forget` promises to keep the disks, and a successor may be defined on those images.
+  const holder = newestRecord(context, vm)?.node;
+  if (committed?.wanted === "undefined" || holder === node) return null;
+  // If the host of the current disks is lost, the older images are all that is left.
+  if (holder === undefined || !context.quorumStatus.members.includes(holder)) return null;
   const owner = context.masterState.table[vm]?.state.owner ?? null;
   return { kind: "destroy", vm, owner, forget: false, disksLeftTo: left.to };
 }

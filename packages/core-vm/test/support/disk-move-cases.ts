@@ -91,7 +91,7 @@ function afterHandOver(): MasterBench {
   return master;
 }
 
-function orderToSource(committed: Partial<VmRecord>): VmOrder | undefined {
+function orderToSource(committed: Partial<VmRecord>, isTargetLost = false): VmOrder | undefined {
   const master = afterHandOver();
   const claimed = record({ ...LOCAL, placement: TARGET, disksLeft: [{ node: 2, to: TARGET }] });
   master.hosts.set(3, { copies: [instance({ placement: TARGET })], records: [claimed], change: {} });
@@ -105,6 +105,10 @@ function orderToSource(committed: Partial<VmRecord>): VmOrder | undefined {
   };
   master.input({ kind: "desired", changed: [entry], isComplete: true, term: master.term });
   master.advance([1, 2, 3]);
+  if (isTargetLost) {
+    master.fence(3);
+    master.advance([1, 2]);
+  }
   return master.orderTo(2);
 }
 
@@ -209,6 +213,11 @@ export const CASES: Record<string, () => boolean> = {
       const isOrdered = order?.kind === "destroy" && order.disksLeftTo !== undefined;
       return isOrdered && orderToSource({ disksLeft: [{ node: 2, to: OURS }] }) === undefined;
     },
+  "the source keeps its images if the VM is forgotten, and while the target is silent": () => {
+    const moved = { placement: TARGET, disksLeft: [{ node: 2, to: TARGET }] };
+    const orders = [orderToSource({ ...moved, wanted: "undefined" }), orderToSource(moved, true)];
+    return orders.every((order) => order?.kind !== "destroy" || order.disksLeftTo === undefined);
+  },
   "the source does not start the VM while the target is silent, even if that is off": () => {
     const master = afterHandOver();
     master.fence(3);

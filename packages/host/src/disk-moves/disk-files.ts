@@ -170,6 +170,13 @@ export class DiskFiles {
     await this.#nft(`add table ${tableOf(placement)}\ndelete table ${tableOf(placement)}`);
   }
 
+  /** Returns the first of the paths that leads to the same file as `file`, also through a link. */
+  async findSame(file: string, paths: readonly string[]): Promise<string | null> {
+    const script =
+      'file=$1; shift; for path; do if [ "$file" -ef "$path" ]; then printf %s "$path"; break; fi; done';
+    return (await this.#shell(script, file, ...paths)) || null;
+  }
+
   async deleteImages(images: readonly { from: string; fileId: string }[]): Promise<void> {
     for (const { from, fileId } of images) await this.#shell(DELETE, from, fileId);
   }

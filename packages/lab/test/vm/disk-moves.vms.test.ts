@@ -61,6 +61,14 @@ describe.runIf(process.arch === "x64")("a move with disks", { timeout: 240_000 }
     await product.shell(TARGET, `echo mine > ${IMAGES}/data.raw`);
     expect(await refusal("--with-disks")).toEqual(mentioning(`${IMAGES}/data.raw`, "exists"));
     expect(await product.shell(TARGET, `cat ${IMAGES}/data.raw; rm ${IMAGES}/data.raw`)).toBe("mine\n");
+    const twin = `<domain type='qemu'><name>twin</name><memory>16384</memory><os><type>hvm</type></os><devices>
+      <disk type='file'><source file='/tmp/link.raw'/><target dev='vda'/></disk></devices></domain>`;
+    await product.shell(
+      SOURCE,
+      `ln -s ${IMAGES}/data.raw /tmp/link.raw; echo "${twin}" > /tmp/twin.xml; virsh define /tmp/twin.xml`,
+    );
+    expect(await refusal("--with-disks")).toEqual(mentioning("twin", `${IMAGES}/data.raw`));
+    await product.shell(SOURCE, "virsh undefine twin");
     const snapshot = (verb: string) =>
       product.shell(
         SOURCE,
@@ -86,6 +94,8 @@ describe.runIf(process.arch === "x64")("a move with disks", { timeout: 240_000 }
       ...nbdServerOf(peers),
     ]);
     expect(stranger.stderr).toContain("refused");
+    const define = await product.shell(SOURCE, "quorate vm define /tmp/vm1.xml 2>&1 || true");
+    expect(define).toEqual(mentioning("vm1", "with its disks"));
     await succeeds(THIRD, "vm", "cancel", "vm1");
     expect((await ended).stdout).toMatch(/disks: \d+ of \d+ MiB sent/);
     await expectUndone();

@@ -3,7 +3,7 @@ import { edit, guards, seedsOf } from "./mutation.ts";
 const VM = "packages/core-vm/src";
 const HOST = `${VM}/agent/disk-moves.ts`;
 const MASTER = `${VM}/master/disk-moves.ts`;
-const attempts = [seedsOf("disk-move-cases", 16)];
+const attempts = [seedsOf("disk-move-cases", 17)];
 
 /** The guards for a move with disks (ADR 117). */
 export const DISK_MOVE_GUARDS = guards({
@@ -74,6 +74,16 @@ export const DISK_MOVE_GUARDS = guards({
   "images-go-after-the-commit": {
     rule: "The master has the source's images deleted only when the target's claim of that very move is committed.",
     edits: edit(MASTER, " || !samePlacement(left.to, released?.to)", ""),
+    attempts,
+  },
+  "images-stay-after-forget": {
+    rule: "The source of a move with disks keeps its images if the VM is forgotten.",
+    edits: edit(MASTER, 'committed?.wanted === "undefined" || ', ""),
+    attempts,
+  },
+  "images-stay-without-the-target": {
+    rule: "The source keeps its images while the host of the current disks is silent.",
+    edits: edit(MASTER, " || !context.quorumStatus.members.includes(holder)", ""),
     attempts,
   },
   "images-go-on-order": {

@@ -49,8 +49,8 @@ export interface VmDeps {
   readonly presence: Pick<DiskPresence, "doubtsBeforeStart">;
   readonly storage: VmStorage;
   readonly migrations: Pick<Migrations, "send" | "awaitEnd" | "inherited" | "forget" | "cancel">;
-  readonly diskMoves: Pick<DiskMoves, "prepareArrival">;
-  readonly diskFiles: Pick<DiskFiles, "settle" | "deleteImages">;
+  readonly diskMoves: Pick<DiskMoves, "prepareArrival" | "deleteImages">;
+  readonly diskFiles: Pick<DiskFiles, "settle">;
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
   guard(): Pick<GuardWatch, "whileStarting" | "expectArrival">;
   followsTools(): boolean;
@@ -206,7 +206,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       await deps.diskFiles.settle(step);
       return DONE;
     case "delete-images":
-      await deps.diskFiles.deleteImages(step.images);
+      await deps.diskMoves.deleteImages(step.vm, step.images);
       return DONE;
     case "announce-instance":
       await hypervisor.announce(step.vm);

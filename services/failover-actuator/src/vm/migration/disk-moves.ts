@@ -1,5 +1,4 @@
 /** This host's part in a move with disks, apart from the migration itself (ADR 117). */
-import { posix } from "node:path";
 import {
   type DiskMove,
   FILE_SURVEY_LIMIT_MS,
@@ -9,12 +8,14 @@ import {
   QuorateError,
   quotedForShell,
   type SourceFiles,
+  type TargetPlace,
   type VmId,
 } from "@quorate/contracts";
 import { awaitsDisks, type VmHostState } from "@quorate/core-vm";
-import { type Hypervisor, imagePathsOf, snapshotObstacle, vmNumber, vmUser } from "@quorate/host";
+import { type DiskUser, type Hypervisor, snapshotObstacle, vmNumber, vmUser } from "@quorate/host";
 import { type DiskFiles, localFilesOf, withMovedFiles } from "@quorate/host/resources";
 import type { Bus, BusSubscription } from "@quorate/runtime";
+import { type DiskUsersDeps, domainsOf } from "../storage/disk-users.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 
 const SERVICE = "failover-actuator";
@@ -22,7 +23,7 @@ const SERVICE = "failover-actuator";
 interface DiskMovesOptions {
   readonly bus: Bus;
   readonly files: DiskFiles;
-  readonly hypervisor: Pick<Hypervisor, "live" | "snapshots" | "definitions">;
+  readonly hypervisor: DiskUsersDeps["hypervisor"] & Pick<Hypervisor, "snapshots">;
   readonly definitions: Pick<Definitions, "get" | "add" | "sharedMounts">;
   host(): Readonly<VmHostState>;
 }
@@ -35,13 +36,11 @@ export class DiskMoves {
   }
 
   serve(): BusSubscription[] {
-    const { bus, files, definitions } = this.#options;
+    const { bus, files } = this.#options;
     return [
       bus.serve(SERVICE, "machine-source-files", ({ vm }) => this.#survey(vm)),
       bus.serve(SERVICE, "machine-target-places", async ({ paths }) => ({
-        places: await Promise.all(
-          paths.map(({ path, mediumBytes }) => files.place(path, mediumBytes, definitions.sharedMounts)),
-        ),
+        places: await Promise.all(paths.map(({ path, mediumBytes }) => this.#place(path, mediumBytes))),
       })),
       bus.serve(SERVICE, "machine-medium", async ({ vm, target, offset }) => {
         const medium = localFilesOf(await this.#running(vm)).media.find((each) => each.target === target);
@@ -102,23 +101,58 @@ export class DiskMoves {
     await this.#options.files.restrictPort(placement, to);
   }
 
+  /** Somebody may have given an image to another domain since the move. Throws QuorateError as long as that has it. */
+  async deleteImages(vm: VmId, images: DiskMove["images"]): Promise<void> {
+    const shared = await this.#otherUse(images, ({ name, isActive }) => name === vm && !isActive);
+    if (shared !== null)
+      throw new QuorateError(
+        "UNSAFE",
+        `${vm} has moved away with its disks, but ${shared.why}.`,
+        shared.hint,
+      );
+    await this.#options.files.deleteImages(images);
+  }
+
+  /** A medium that a move has brought is not reused before that move has ended, because its failure deletes the file. */
+  #place(path: string, mediumBytes: number | undefined): Promise<TargetPlace> {
+    const { files, definitions } = this.#options;
+    const isArriving = Object.values(this.#options.host().vms).some(
+      ({ diskArrival }) => diskArrival?.isKept === false && diskArrival.paths.includes(path),
+    );
+    return files.place(path, isArriving ? undefined : mediumBytes, definitions.sharedMounts);
+  }
+
+  /** Finds a domain of this host that has one of the images, under any path. */
+  async #otherUse(
+    images: readonly { from: string }[],
+    isOwn: (domain: DiskUser) => boolean,
+  ): Promise<{ why: string; hint: string } | null> {
+    const { hypervisor, files, bus } = this.#options;
+    const domains = await domainsOf({ hypervisor, vmLoop: { host: this.#options.host() } });
+    const others = domains.filter((each) => !isOwn(each));
+    for (const { from } of images) {
+      const path = await files.findSame(
+        from,
+        others.flatMap(({ paths }) => paths),
+      );
+      const user = others.find(({ paths }) => path !== null && paths.includes(path));
+      if (user !== undefined)
+        return {
+          why: `the domain ${user.name} has its image ${from} too`,
+          hint: `Give that domain a copy of the file, or remove the disk from it. On node ${bus.nodeId}: virsh edit ${quotedForShell(user.name)}`,
+        };
+    }
+    return null;
+  }
+
   async #survey(vm: VmId, known?: SourceFiles["media"]): Promise<{ files: SourceFiles; definition: string }> {
     const running = await this.#running(vm);
     const files = await this.#options.files.survey(running, known);
     const snapshots = await this.#options.hypervisor.snapshots(vm);
     // The remedy for internal snapshots comes first, because this one would hide them from libvirt.
     if (snapshots.length > 0) files.obstacles.push(snapshotObstacle(vm, snapshots));
-    for (const { name, xml } of await this.#options.hypervisor.definitions()) {
-      const shared = files.images.find(
-        ({ from }) =>
-          name !== vm && xml.includes(posix.basename(from)) && imagePathsOf(xml, name).includes(from),
-      );
-      if (shared !== undefined)
-        files.obstacles.push({
-          why: `the domain ${name} has its image ${shared.from} too, which a move would delete`,
-          hint: `Remove the disk from that domain on the VM's host: virsh edit ${quotedForShell(name)}`,
-        });
-    }
+    const shared = await this.#otherUse(files.images, ({ name }) => name === vm);
+    if (shared !== null) files.obstacles.push({ ...shared, why: `${shared.why}, which a move would delete` });
     return { files, definition: running.digest };
   }
 

@@ -34,7 +34,10 @@ export async function diskUsers(deps: DiskUsersDeps): Promise<DiskUser[]> {
 }
 
 /** A disk that was attached to a running domain is only in its live XML. */
-async function domainsOf({ hypervisor, vmLoop }: DiskUsersDeps): Promise<DiskUser[]> {
+export async function domainsOf({
+  hypervisor,
+  vmLoop,
+}: Pick<DiskUsersDeps, "hypervisor" | "vmLoop">): Promise<DiskUser[]> {
   const hasInstances = Object.values(vmLoop.host.vms).some(({ instance }) => instance !== null);
   if (!hasInstances && (await hypervisor.isAbsent())) return [];
   const active = (await hypervisor.inspect()).map(({ name }) => name);
