@@ -245,7 +245,7 @@ describe("the console of a node whose other services are down", () => {
       { text: expect.stringMatching(/^quorate: .*\n {2}what to do: /) },
       { exitCode: 69 },
     ]);
-    expect(orders().at(-1)?.message).toMatch(/^anna .*: quorate node drain 8 --for 1h$/);
+    expect(orders().at(-1)?.message).toMatch(/^anna .*: quorate node drain 8 --for 1h --leave-local$/);
   });
 
   it("previews what an action would do", async () => {

@@ -129,7 +129,10 @@ it.each([4, 2])("the dry run of a move on node %i has the refusal of the master"
   const stateOf = () => ({ name: "migrating", owner: 2, migration: { to: 8 } });
   const depsOf = (node: number) => {
     const master = { term: node === 4 ? 3 : null, stateOf };
-    return { vmLoop: { master, cluster: {} }, inventory: { reports } } as unknown as MoveDeps;
+    return {
+      vmLoop: { master, cluster: {} },
+      inventory: { reports, find: () => undefined },
+    } as unknown as MoveDeps;
   };
   const command = { kind: "move", vm: "web", to: 4 } as const;
   const request = async (_service: string, verb: string): Promise<object> => {

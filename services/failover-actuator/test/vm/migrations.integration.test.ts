@@ -23,7 +23,7 @@ function source({ xml = "<domain/>", closes = false, result = "completed" } = {}
       inheritMigration: async () => result,
     },
     storage: { leave: async () => void (state.leaves += 1) },
-    definitions: { peek: () => ({ xml }) },
+    definitions: { peek: () => ({ xml, parsed: { disks: [] } }) },
     processors: { checkDeparture: async () => {} },
     tunnels: { open: async () => ({ path: "/tunnel", relay: null, port: 1, close: async () => {} }) },
     addressOf: () => "there",
