@@ -169,6 +169,10 @@ class FakeHypervisor implements Hypervisor {
     return this.#vms.snapshots.get(name) ?? [];
   }
 
+  async checkpoints(): Promise<string[]> {
+    return [];
+  }
+
   async copyBootFiles(_name: string, xml: string): Promise<string> {
     return xml;
   }

@@ -185,6 +185,8 @@ export interface Hypervisor {
    * Lists the snapshots of a running VM for which libvirt has metadata. Libvirt refuses to migrate a VM that has any.
    */
   snapshots(name: string): Promise<string[]>;
+  /** Lists a running VM's checkpoints for incremental backups. */
+  checkpoints(name: string): Promise<string[]>;
   /**
    * Copies the VM's kernel and other boot files, and returns the definition with the new paths. `destroy` removes the
    * copies.

@@ -1,5 +1,5 @@
 /** The domains that libvirt knows, with their XML and settings. `Hypervisor` documents each operation. */
-import type { ListedDomain } from "@quorate/contracts";
+import type { CatalogEntry, ListedDomain } from "@quorate/contracts";
 import { DOMAIN_LIST_COMMAND, parseDomainList } from "./domain-list.ts";
 import type { DomainIdentity, KnownDomain, LiveVm } from "./hypervisor.ts";
 import { domainXml, identityOf } from "./domain-xml.ts";
@@ -47,10 +47,14 @@ export async function persistentXml(
   return new Map(found.map((xml) => [identityOf(xml).uuid, xml]));
 }
 
-export async function listSnapshots(libvirt: LibvirtClient, name: string): Promise<string[]> {
+export async function listSnapshots(
+  libvirt: LibvirtClient,
+  name: string,
+  kind: CatalogEntry["kind"] = "snapshot",
+): Promise<string[]> {
   const domain = (await queryActive(libvirt.session)).find((each) => each.name === name);
   if (domain === undefined) return [];
-  const list = (uuid: string) => ["snapshot-list", uuid, "--name"];
+  const list = (uuid: string) => [`${kind}-list`, uuid, "--name"];
   return linesOf((await virshOfDomain(libvirt.context, libvirt.reading, domain.uuid, list)) ?? "");
 }
 

@@ -188,6 +188,10 @@ class RealHypervisor implements Hypervisor {
     return listSnapshots(this.#libvirt, name);
   }
 
+  checkpoints(name: string): Promise<string[]> {
+    return listSnapshots(this.#libvirt, name, "checkpoint");
+  }
+
   async autostarting(): Promise<string[]> {
     return linesOf(await this.#libvirt.read(["list", "--all", "--autostart", "--name"]));
   }

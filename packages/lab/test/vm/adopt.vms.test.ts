@@ -100,6 +100,15 @@ describe.runIf(process.arch === "x64")("vm adopt in place", { timeout: 300_000 }
     await on(2, "virsh undefine sealed --nvram");
   });
 
+  it("leaves it for a VM with a checkpoint, which outlasts its process too", async () => {
+    await on(2, `qemu-img create -f qcow2 ${IMAGES}/saved.qcow2 8M`);
+    await startByLibvirt("saved", emptyVm("saved", `${IMAGES}/saved.qcow2`));
+    await on(2, "virsh checkpoint-create-as saved nightly && quorate vm adopt saved --yes");
+    await on(4, "quorate vm forget saved --force --yes");
+    expect(await on(2, "virsh checkpoint-list saved --name")).toBe("nightly");
+    await on(2, "virsh undefine saved --checkpoints-metadata");
+  });
+
   it("takes a forgotten VM's name", async () => {
     await on(4, "quorate vm forget plain --force --yes && quorate config set libvirt_tools=follow");
     await expect.poll(() => said(2, "virsh list --all --name"), POLL).toBe("");

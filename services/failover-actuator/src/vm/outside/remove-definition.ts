@@ -2,7 +2,7 @@ import { printable, QuorateError, type Reason, undefineCommand } from "@quorate/
 import { hasEmulatedTpm, type Hypervisor, uuidOf } from "@quorate/host";
 
 interface Deps {
-  readonly hypervisor: Pick<Hypervisor, "domains" | "undefine" | "snapshots">;
+  readonly hypervisor: Pick<Hypervisor, "domains" | "undefine" | "snapshots" | "checkpoints">;
   logReason(reason: Reason): void;
 }
 
@@ -16,10 +16,11 @@ export async function removeDefinition(
     const domain = (await hypervisor.domains()).find(({ name, persistent }) => name === vm && persistent);
     if (domain?.uuid !== uuidOf(xml)) return [];
     // libvirt accepts the removal for a running domain, and deletes these when it ends.
-    const isNeeded = running === true && (hasEmulatedTpm(xml) || (await hypervisor.snapshots(vm)).length > 0);
-    if (isNeeded)
+    const hasMetadata = async () =>
+      (await hypervisor.snapshots(vm)).length > 0 || (await hypervisor.checkpoints(vm)).length > 0;
+    if (running === true && (hasEmulatedTpm(xml) || (await hasMetadata())))
       return [
-        "libvirt keeps its own definition, which is not used. Without it, the VM's snapshots or TPM state would be deleted when it stops.",
+        "libvirt keeps its own definition, which is not used. Without it, the VM's snapshots, checkpoints or TPM state would be deleted when it stops.",
       ];
     await hypervisor.undefine(domain.uuid);
     const message = `libvirt's definition of ${vm} was removed, because the cluster has stored it.`;
