@@ -320,5 +320,15 @@ export interface MigrationTarget extends MemoryDestination {
   /** The bandwidth limit in MiB/s. If it is 0 or missing, only a limit set with `virsh migrate-setspeed` applies. */
   readonly bandwidthMibPerS?: number | undefined;
   /** The local disks that go along, through a relay on this port. That relay applies the bandwidth limit to them. */
-  readonly disks?: { readonly files: MovedFiles; readonly port: number } | undefined;
+  readonly disks?: MovedDisks | undefined;
+}
+
+interface MovedDisks {
+  readonly files: MovedFiles;
+  readonly port: number;
+  /**
+   * Throws MIGRATION_REFUSED if the VM has other files by now. It is called once the target's XML is settled, because libvirt
+   * refuses the migration if a disk is attached after that.
+   */
+  check(): Promise<void>;
 }

@@ -76,6 +76,7 @@ export class OutgoingMigrations {
       const migrate = (more: readonly string[]) =>
         this.#tracker.track(name, () => this.#run(name, target, [...flags, ...more]), isPaused);
       const gated = await this.#targetXml(live, target);
+      await disks?.check();
       if (gated === null) return await migrate([]);
       const isDefined =
         gated.isAdopted &&
@@ -85,7 +86,8 @@ export class OutgoingMigrations {
       await withFile(gated.xml, (path) => migrate([...undefine, "--xml", path]));
       if (isDefined) target.onUndefined?.();
     } catch (error) {
-      if (!(error instanceof QuorateError) || error.code === "HYPERVISOR_DOWN") throw error;
+      if (!(error instanceof QuorateError) || ["HYPERVISOR_DOWN", "MIGRATION_REFUSED"].includes(error.code))
+        throw error;
       const snapshots = await listSnapshots(this.#libvirt, name).catch(() => []);
       throw migrationRefused(name, error, snapshots);
     }

@@ -93,7 +93,7 @@ describe("a move with disks", { timeout: 240_000 }, () => {
     // With their holes, the disks would take 1000 s.
     let hasEnded = false;
     const moving = hypervisor
-      .migrate("a", { ...target, bandwidthMibPerS: 1, disks: { files, port: 49_214 } })
+      .migrate("a", { ...target, bandwidthMibPerS: 1, disks: { files, port: 49_214, check: async () => {} } })
       .finally(() => (hasEnded = true));
     const rounds = new Set<number | undefined>();
     await until(
@@ -123,6 +123,20 @@ describe("a move with disks", { timeout: 240_000 }, () => {
     await on(own, "cp raw other; mv other raw");
     await new DiskFiles(own.context).deleteImages(files.images);
     expect(await listOn(own)).toEqual(["base", "raw", "seed"]);
+  });
+
+  it("is refused if a disk is attached after the last check, because that disk would not be copied", async () => {
+    await hypervisor.start("a", prepared("a", 1, DISKS));
+    const files = await plan();
+    await create(files);
+    // Such a file on the target would pass for the disk.
+    for (const host of [own, away]) await on(host, "truncate -s 1M /var/lib/libvirt/late");
+    const check = async () => void (await on(own, "virsh attach-disk a /var/lib/libvirt/late vdc"));
+    const target = { address: AWAY, port: 49_215, libvirtSocket: away.socket };
+    await expect(
+      hypervisor.migrate("a", { ...target, disks: { files, port: 49_214, check } }),
+    ).rejects.toMatchObject({ code: "MIGRATION_REFUSED", message: mentioning("disk count") });
+    expect(await on(own, "virsh domstate a")).toContain("running");
   });
 
   it("replaces no file on the target, and deletes only those that it has created", async () => {

@@ -135,12 +135,11 @@ export class Migrations {
   async #send(step: MigrateStep, onConfirmed: () => void, onClosed: () => void): Promise<void> {
     const { vm, to, placement, target, disks } = step;
     const bandwidthMibPerS = step.bandwidthMibPerS ?? this.#options.bandwidthMibPerS();
-    const { hypervisor, tunnels } = this.#options;
+    const { hypervisor, tunnels, diskMoves } = this.#options;
     const address = this.#options.addressOf(to);
     if (address === null)
       throw new QuorateError("NODE_UNKNOWN", `Node ${to} is not in the node list.`, "Name another node.");
     await this.#options.processors.checkDeparture(vm, to);
-    if (disks !== undefined) await this.#options.diskMoves.checkDeparture(vm, disks);
     // Without a relay, anybody on the network could read and write the target's disks.
     const encryption =
       this.#options.isEncrypted() || disks !== undefined ? newMigrationRelay(address) : undefined;
@@ -160,7 +159,10 @@ export class Migrations {
         loopback: relay && encryption?.loopback,
         definition: this.#definitionOf(vm),
         bandwidthMibPerS,
-        disks: disks && disksRelay !== null ? { files: disks, port: disksRelay.port } : undefined,
+        disks:
+          disks && disksRelay !== null
+            ? { files: disks, port: disksRelay.port, check: () => diskMoves.checkDeparture(vm, disks) }
+            : undefined,
         keepsUser: this.#isInSharedMount(vm),
         knowsErrorDefaults: hasSafeDefaults(this.#options.reportOf(to)),
         resultFile: this.#notes.resultFileOf(vm),
