@@ -64,8 +64,8 @@ export const RELOCATE_AFTER_MAXIMUM_MS = 86_400_000;
 
 /**
  * An entry of a record's `started.given`. It means that the VM's process and interfaces were created by libvirt alone,
- * so no gate can tell them from others. Like the other entries it is plain text, so a version that does not know it
- * still shows it.
+ * so no gate can tell them from others. Records store these exact words and hosts compare them, so they are a
+ * value of the format, and no message is made from them.
  */
 export const UNGATED_PROCESS_NOTE = "a process that libvirt started by itself";
 

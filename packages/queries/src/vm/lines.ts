@@ -328,7 +328,7 @@ function adoptionNotes(
   const report = reports.find((each) => each.node === node);
   if (report === undefined || record.wanted !== "running") return [];
   const name = quotedForShell(record.vm);
-  const what = `it runs as ${UNGATED_PROCESS_NOTE}, which Quorate cannot cut off`;
+  const what = "it runs as a process that libvirt started by itself, which Quorate cannot cut off";
   if (report.migrationBlockers?.some(({ vm }) => vm === record.vm) !== true)
     return [
       `${what}. A live migration or a restart changes that; run on node ${node}: quorate vm adopt ${name}`,
