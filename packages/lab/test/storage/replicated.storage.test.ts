@@ -237,7 +237,7 @@ until grep -q ds:UpToDate/UpToDate /proc/drbd; do sleep 1; done`);
   it("becomes a plain local disk without losing a write", async () => {
     const host = hostOf([vm]);
     await host.run(
-      `quorate vm unreplicate ${vm.name} --yes; quorate vm stop ${vm.name}; quorate vm start ${vm.name}`,
+      `quorate vm unreplicate ${vm.name} --yes; quorate vm stop --wait ${vm.name}; quorate vm start ${vm.name}`,
     );
     await vm.untilWrites(host, Date.now());
     expect(await host.run(`virsh domblklist ${vm.name}`)).toContain("/var/lib/libvirt/images/");
