@@ -55,7 +55,7 @@ describe.runIf(process.arch === "x64")("libvirt's tools on NFS, a SAN and replic
     await first.run("quorate config set libvirt_tools=follow; lvchange -ay vms/web1");
     for (const { vm, disk, image } of VMS) {
       const input = domainXml({ name: vm, disk, hasAppArmor: false, firmware }).replace("'raw'", "'qcow2'");
-      await first.run(`qemu-img create -f qcow2 ${image} 64M; cat > /root/${vm}.xml`, { input });
+      await first.run(`qemu-img create -f qcow2 ${image} 16M; cat > /root/${vm}.xml`, { input });
     }
     await first.run(`lvchange -an vms/web1; quorate vm define --stopped --node ${first.id} /root/on-*.xml`);
     await first.run("until [ $(virsh -q list --all | wc -l) = 3 ]; do sleep 1; done");

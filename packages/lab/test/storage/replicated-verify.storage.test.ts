@@ -12,7 +12,7 @@ import { ROOT } from "../stand-in-plan.ts";
 
 const MIB = 1024 ** 2;
 /** The guest never writes there. */
-const HOLE = 60 * MIB;
+const HOLE = 14 * MIB;
 const BLOCKS = `bs=4096 count=2 conv=notrunc,fsync status=none`;
 
 const VmListSchema = z.object({
@@ -57,7 +57,7 @@ describe.runIf(process.arch === "x64")("the copies of a replicated disk", () => 
     );
     await formCluster(bed);
     print("The hosts form a cluster.");
-    vm = new WriterVm(bed, { ...REPLICATED, diskBytes: 64 * MIB }, { hasAppArmor: false });
+    vm = new WriterVm(bed, { ...REPLICATED, diskBytes: 16 * MIB }, { hasAppArmor: false });
     await vm.start(owner);
     await plant(second);
     print("The VM is replicated.");

@@ -14,6 +14,8 @@ import type { WriterVm } from "../../src/emulated/writer-vm.ts";
 import { ROOT } from "../stand-in-plan.ts";
 
 const MIB = 1024 ** 2;
+/** The first test grows the disk, which needs no resync. The guest boots 11 times in all, and this has room for 13. */
+const GROWN_MIB = 56;
 const CUT_LINK = `nft 'add table inet test; add chain inet test in { type filter hook input priority 0; }
 add rule inet test in tcp dport 17400-18399 drop; add rule inet test in tcp sport 17400-18399 drop'`;
 const HEAL_LINK = "nft delete table inet test";
@@ -47,7 +49,7 @@ describe.runIf(process.arch === "x64")("a VM with replicated disks", () => {
     await startCluster(bed, print);
     [vm] = (await startWriters(
       bed,
-      [{ ...REPLICATED, diskBytes: 96 * MIB }],
+      [{ ...REPLICATED, diskBytes: 16 * MIB }],
       { hasAppArmor: true },
       print,
     )) as [WriterVm];
@@ -61,8 +63,8 @@ describe.runIf(process.arch === "x64")("a VM with replicated disks", () => {
       expect((await each.try(`qemu-io -f raw -c quit ${REPLICATED.image.path}`)).stderr).toContain(
         '"write" lock',
       );
-    await bed.other(host).run(`quorate vm grow ${vm.name} vda 100M --yes`);
-    expect(await host.run(`virsh domblkinfo ${vm.name} vda`)).toMatch(`Capacity:       ${100 * MIB}`);
+    await bed.other(host).run(`quorate vm grow ${vm.name} vda ${GROWN_MIB}M --yes`);
+    expect(await host.run(`virsh domblkinfo ${vm.name} vda`)).toMatch(`Capacity:       ${GROWN_MIB * MIB}`);
     await expectNothingLost();
   });
 
