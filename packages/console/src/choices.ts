@@ -90,10 +90,10 @@ export function choicesFor(
     return { title: name === "" ? "Add a group" : "Edit a group", choices: forGroup(name) };
   if (kind === "adopt") {
     const [node = "", vm = ""] = name.split(/:(.*)/s);
-    return {
-      title: vm,
-      choices: [{ title: "Adopt it", action: { action: "vm.adopt", vm, node }, fields: [] }],
-    };
+    const fields = [
+      selection("replicate", "Its local disks", { no: "stay on one host", yes: "are replicated" }),
+    ];
+    return { title: vm, choices: [{ title: "Adopt it", action: { action: "vm.adopt", vm, node }, fields }] };
   }
   if (kind === "version") {
     const choice = {
@@ -184,6 +184,9 @@ export function choicesForVm(line: VmLine, status: Status, hosts: HostNames): Ch
   return [
     ...(runs && targets.length > 0
       ? [{ title: "Move it", action: { action: "vm.move", vm }, fields: [target] }]
+      : []),
+    ...(line.replicable === true && line.replication === undefined && targets.length > 0
+      ? [{ title: "Replicate its disks", action: { action: "vm.replicate", vm }, fields: [target] }]
       : []),
     // A start clears the count of restarts.
     ...(runs && line.isCrashLoop === true

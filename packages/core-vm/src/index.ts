@@ -107,6 +107,8 @@ export {
   firstRecord,
   freePort,
   planSecondCopy,
+  refuseUnfitVm,
+  secondHost,
   sourceCopy,
   type SwitchPlan,
   withSecondCopy,

@@ -180,6 +180,61 @@ describe("vm adopt", () => {
   });
 });
 
+describe("vm adopt --replicate", () => {
+  const disks = [{ target: "vda", kind: "local" as const, source: "/i/a" }];
+  const meaning = { memoryMib: 512, vcpus: 2, disks, obstacles: [] };
+  const leaving = { ...LEAVING, obstacles: [{ why: "it is local", hint: "", isInPlace: true as const }] };
+  const local = domain("a", { meaning, leaving });
+  const lacking = (nodes: number[], to?: number) => ({
+    replication: {
+      to,
+      lacks: new Map([1, 2, 3].map((node) => [node, nodes.includes(node) ? [`Install it on ${node}.`] : []])),
+    },
+  });
+
+  it("replicates the VMs with local disks, whether they run or not, and no others", () => {
+    const steps = plan([local, domain("b", { meaning, state: "off" }), domain("c")], lacking([3]));
+    expect(steps.map(({ kind, replication }) => [kind, replication?.kind])).toEqual([
+      ["keep", "replicate"],
+      ["take", "replicate"],
+      ["move", undefined],
+    ]);
+  });
+
+  it.each([
+    [[1], undefined, "Install it on 1."],
+    [[2, 3], undefined, "Install it on 3."],
+    [[3], 3, "Install it on 3."],
+  ])("says what to install if %j lack something and --to is %s", (nodes, to, remedy) => {
+    expect(() => plan([local], lacking(nodes, to))).toThrow(refusal("TOOL_MISSING", remedy));
+    expect(plan([domain("c")], lacking(nodes, to))).toMatchObject([{ kind: "move" }]);
+  });
+
+  it("is refused for a second host that is the first, or that does not answer", () => {
+    expect(() => plan([local], lacking([], 1))).toThrow(refusal("USAGE", "--to"));
+    expect(() => plan([local], lacking([], 9))).toThrow(refusal("UNSAFE", "quorate status"));
+  });
+
+  it("asks for the setting that a VM on a NAT network needs", () => {
+    const onNat = domain("a", { meaning: { ...meaning, hostNetworks: ["default"] }, leaving });
+    const hint = mentioning("quorate vm policy a --leave-network yes && quorate vm replicate a --to 2");
+    expect(plan([onNat], lacking([], 2))).toMatchObject([
+      { kind: "keep", replication: { kind: "stay", hint } },
+    ]);
+  });
+
+  it("continues with the host's managed VMs, but not with one that has left it", () => {
+    const [here, left] = [record({ storage: "local" }), record({ vm: "b", storage: "local" })];
+    const moved = { ...left, placement: { term: 9, number: 9 } };
+    const source = { ...host(1), records: [here, left] };
+    const known = { source, managed: ["a", "b"], records: [here, left, moved] };
+    expect(plan([], known)).toEqual([]);
+    expect(plan([], { ...known, ...lacking([]) })).toMatchObject([
+      { vm: "a", kind: "done", replication: { kind: "replicate" } },
+    ]);
+  });
+});
+
 describe("vm define", () => {
   const domains = [domain("a"), domain("b", { hasSavedState: true, problem: "its memory is saved" })];
 

@@ -84,7 +84,7 @@ export {
   isBeingSwitched,
   withSwitchedDisks,
 } from "./storage/replicated/definitions.ts";
-export { switchDisks, switchObstacle } from "./storage/replicated/live-switch.ts";
+export { switchDisks, switchObstacle, whyNewProcess } from "./storage/replicated/live-switch.ts";
 export type { LinkSettings } from "./storage/replicated/drbd-host.ts";
 export { createRealDrbd, type Drbd } from "./storage/replicated/drbd.ts";
 export { type IpsecKey, type IpsecState, stageOfPort } from "./storage/replicated/ipsec.ts";

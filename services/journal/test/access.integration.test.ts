@@ -19,6 +19,7 @@ const FIELDS: Record<Action["action"], object> = {
   "vm.policy": { vm, prio: 1 },
   "vm.define": { vm },
   "vm.adopt": { vm, node },
+  "vm.replicate": { vm, node },
   "master.move": { node },
   "node.drain": { node, for: "1h" },
   "node.undrain": { node },

@@ -13,6 +13,7 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   "vm define web1.xml --dry-run": "See what the file would change",
   "vm discover --node h2": "List the unmanaged VMs of the host h2",
   "vm adopt --all --dry-run": "See which VMs of this host can be adopted",
+  "vm adopt web1 --replicate": "Make web1, which runs on a local disk, highly available",
   "vm start db1 web1 --wait": "Start two VMs, and wait until they are ready",
   "vm stop web1 --timeout 5m": "Shut web1 down, and wait up to five minutes for that",
   "vm restart web1": "Put a changed definition into effect",

@@ -21,6 +21,7 @@ export function addReplication(vm: Command, output: Output, setAction: SetAction
     .option("--directory <dir>", "where that host keeps the copy (default: as on the first host)", directory)
     .option("--restart", "restart a VM that cannot be switched to its replicated disks while it runs")
     .option("--no-wait", "do not wait until the data is copied")
+    .option("--dry-run", "show what would be done, and change nothing")
     .option("--yes", "do not ask for confirmation");
   setAction(replicating, (options) =>
     withDialogue(options, output, (dialogue) =>

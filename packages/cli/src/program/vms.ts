@@ -86,6 +86,8 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
     .argument("[name...]")
     .option("--all", "all VMs that Quorate does not manage yet")
     .option("--node <node>", "adopt from this node: id, name or address (default: this host)")
+    .option("--replicate", "also keep a copy of their local disks on a second host, so that they fail over")
+    .option("--to <node>", "with --replicate, that host (default: the one with the most free space)")
     .option("--dry-run", "show what would be done, and change nothing")
     .option("--yes", "do not ask for confirmation");
   setAction(adopting, (options) => adoptVms(options, adopting.args, adopting.opts(), output));

@@ -13,6 +13,7 @@ it("shows each domain with what prevents its relocation or adoption", () => {
     "NAME  STATE    MEMORY   VCPUS  AUTOSTART  FAILOVER  DISKS",
     "old1  off      512 MiB  2      yes        no        vda /var/lib/old1.raw",
     "  not started elsewhere while its host is silent: disk vda is on this host only (/var/lib/old1.raw)",
+    "  to give its local disks failover too: quorate vm adopt old1 --replicate",
     "odd   running  ?        ?      transient  no",
     "  cannot be managed: odd:1:1: no memory. Give it some.",
     "To let Quorate manage one that is off: quorate vm define --domain NAME --node 4",
@@ -26,7 +27,10 @@ it("offers only adoption for running domains", () => {
     state: "running" as const,
     failover: forecastOf(domain, 4, null),
   }));
-  expect(domainTable(4, running).match(/quorate vm .*/g)).toEqual(["quorate vm adopt old1"]);
+  expect(domainTable(4, running).match(/quorate vm .*/g)).toEqual([
+    "quorate vm adopt old1",
+    "quorate vm adopt old1 --replicate",
+  ]);
 });
 
 it("reports that there are no unmanaged domains", () => {

@@ -1,12 +1,13 @@
 import { QuorateError, type ReplicationPlan } from "@quorate/contracts";
 import { type Copy, copy, replicated, withReplicated } from "@quorate/queries/test/vm-fixture";
 import type { Bus } from "@quorate/runtime";
-import { CLUSTER_CONF } from "@quorate/testing";
+import { CLUSTER_CONF, mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import type { Dialogue } from "../../src/commands/replication/dialogue.ts";
 import { type ReplicateOptions, replicateVms } from "../../src/commands/replication/replicate.ts";
 import { unreplicateVms } from "../../src/commands/replication/unreplicate.ts";
 import { useCopy } from "../../src/commands/replication/use-copy.ts";
+import { replicateAdopted } from "../../src/commands/vm/adopt-replicate.ts";
 
 const DISK = { target: "vda", path: "/images/2.img", copyPath: "/images/4.img", sizeBytes: 10 * 1024 ** 3 };
 const PLAN: ReplicationPlan = {
@@ -24,6 +25,7 @@ interface Body {
   isDryRun?: boolean;
   directory?: string;
   to?: number;
+  command?: object;
 }
 
 /** A cluster whose clock advances only while the command sleeps. */
@@ -37,6 +39,11 @@ class Cluster implements Dialogue {
   refusal: string | null = null;
   agrees = true;
   plan = (_body: Body) => PLAN;
+  /** An outcome ends the move at once. */
+  move = ({ command }: Body) => {
+    this.steps.push(JSON.stringify(command));
+    return { effects: [], obstacles: [], notes: [], outcome: ["It has moved."] };
+  };
   /** `ms` is the time since the VM's restart was ordered. */
   copies = (ms: number | null): Copy[] => {
     if (ms === null || ms < 3000) return AWAITING;
@@ -45,12 +52,14 @@ class Cluster implements Dialogue {
   #nowMs = 0;
 
   readonly bus = {
+    nodeId: 4,
     request: async (service: string, verb: string, node: number, body: Body) => {
       if (service === "config-distributor") return { text: CLUSTER_CONF };
       if (service === "quorum-evaluator") return { quorum: this.quorum };
       if (verb === "machines") return this.#machines();
-      if (body.isDryRun !== true)
+      if (body.isDryRun !== true && verb !== "machine-command")
         this.steps.push(`${verb} ${body.vm} at ${node}${body.to === undefined ? "" : ` to ${body.to}`}`);
+      if (verb === "machine-command") return this.move(body);
       if (verb === "machine-restart") this.restartedAtMs.set(body.vm, this.#nowMs);
       if (verb === "machine-use-copy") return { risk: "Writes are lost." };
       if (verb !== "machine-unreplicate") return { plan: this.plan(body) };
@@ -91,6 +100,66 @@ class Cluster implements Dialogue {
     return replicateVms(this, names, { restart: true, wait: true, ...options });
   }
 }
+
+describe("vm replicate of a VM that needs a new process", () => {
+  const move = { why: "it has a backing file", sentences: ["Its image is deleted on node 4."] };
+  const moveRefusal = { why: "it caches", message: "It has snapshots.", hint: "Delete them." };
+  const moving = (realPlan: (body: Body) => ReplicationPlan = () => LIVE) => {
+    const cluster = new Cluster();
+    cluster.plan = (body) => (body.isDryRun === true ? { ...LIVE, move } : realPlan(body));
+    cluster.copies = () => COMPLETE;
+    return cluster;
+  };
+
+  it("asks once, moves it without a cache, and puts the copy where its disk was", async () => {
+    const directories: unknown[] = [];
+    const cluster = moving(({ directory }) => (directories.push(directory), LIVE));
+    const { text, json } = await cluster.replicate(["web"], { directory: "/there" });
+    const withDisks = { directory: "/there", bypassesCache: true };
+    const command = JSON.stringify({ kind: "move", vm: "web", to: 2, force: false, withDisks });
+    expect(cluster.steps).toEqual(["ask web", command, "machine-replicate web at 4 to 4"]);
+    expect(directories).toEqual(["/images"]);
+    expect(cluster.printed.join("\n")).toEqual(mentioning(move.why, ...move.sentences));
+    expect(text).toContain("quorate vm move web 4");
+    expect(json).toMatchObject({ machines: [{ moved: true, restarted: false }] });
+  });
+
+  it("does not call it a refusal if the VM has moved, and says how to continue", async () => {
+    const cluster = moving(() => {
+      throw new QuorateError("UNSAFE", "No space.", "Free some.");
+    });
+    await expect(cluster.replicate()).rejects.toMatchObject({
+      code: "PARTLY_DONE",
+      hint: mentioning("quorate vm replicate web --to 4"),
+    });
+  });
+
+  it("changes nothing in a dry run", async () => {
+    const cluster = moving();
+    const { json } = await cluster.replicate(["web"], { dryRun: true });
+    expect(json).toMatchObject({ preview: { effects: expect.arrayContaining(move.sentences) } });
+    expect(cluster.steps).toEqual([]);
+  });
+
+  it("says what is at risk and why, if the VM cannot be moved", async () => {
+    const cluster = moving();
+    cluster.plan = () => ({ ...LIVE, moveRefusal });
+    await cluster.replicate();
+    expect(cluster.printed.join("\n")).toEqual(mentioning(...Object.values(moveRefusal)));
+  });
+
+  it("begins nothing after an adoption if that would need a restart, and goes on with the next VM", async () => {
+    const cluster = moving();
+    cluster.plan = ({ vm }) => (vm === "web" ? { ...PLAN, moveRefusal } : STOPPED);
+    const replication = { kind: "replicate", sentence: "" } as const;
+    const steps = ["web", "plain"].map((vm) => ({ vm, kind: "done" as const, domain: null, replication }));
+    expect(await replicateAdopted(cluster, steps, undefined)).toMatchObject({
+      left: [{ vm: "web", hint: mentioning("Delete them.", "vm replicate web --restart") }],
+      replicated: [{ vm: "plain", node: 2, to: 4 }],
+    });
+    expect(cluster.steps).toEqual(["ask plain", "machine-replicate plain at 4 to 4"]);
+  });
+});
 
 describe("vm replicate", () => {
   it("does not restart a VM that its host switches while it runs, even if it may", async () => {

@@ -53,6 +53,12 @@ export const ActionSchema = z.discriminatedUnion("action", [
     action: z.literal("vm.adopt"),
     vm: Vm,
     node: NodeField.describe("The host whose libvirt has it."),
+    replicate: FlagField.optional().describe("Whether its local disks get a copy on a second host."),
+  }),
+  z.strictObject({
+    action: z.literal("vm.replicate"),
+    vm: Vm,
+    node: NodeField.describe("The host for the second copy."),
   }),
   ...GROUP_ACTIONS,
   z.strictObject({
@@ -87,11 +93,17 @@ export function definitionOf(action: Action): string | null {
   return action.action === "vm.define" ? (action.xml ?? null) : null;
 }
 
+const PLANNED = [
+  "vm.adopt",
+  "vm.replicate",
+  "vm.define",
+  "rebalance",
+  "node.reboot",
+  "config.restore",
+] as const;
+
 /** An action that only its command can plan. */
-export type PlannedAction = Extract<
-  Action,
-  { action: "vm.adopt" | "vm.define" | "rebalance" | "node.reboot" | "config.restore" }
->;
+export type PlannedAction = Extract<Action, { action: (typeof PLANNED)[number] }>;
 
 /** An action on a managed VM, which the failover-actuator plans. */
 export type VmAction = Exclude<Extract<Action, { action: `vm.${string}` }>, PlannedAction>;
@@ -105,7 +117,7 @@ export function isForced(action: Action): boolean {
 }
 
 export function isPlanned(action: Action): action is PlannedAction {
-  return ["vm.adopt", "vm.define", "rebalance", "node.reboot", "config.restore"].includes(action.action);
+  return PLANNED.some((each) => each === action.action);
 }
 
 function plannedArguments(action: PlannedAction, mode: "--yes" | "--dry-run"): string[] {
@@ -114,7 +126,14 @@ function plannedArguments(action: PlannedAction, mode: "--yes" | "--dry-run"): s
     case "vm.define":
       return ["vm", "define", action.vm === undefined ? DEFINITION_FILE : `--domain=${action.vm}`, ...dryRun];
     case "vm.adopt":
-      return ["vm", "adopt", "--node", String(action.node), mode, ...positional(action.vm)];
+      return [
+        ...["vm", "adopt", "--node", String(action.node)],
+        ...(isSet(action.replicate) ? ["--replicate"] : []),
+        ...[mode, ...positional(action.vm)],
+      ];
+    case "vm.replicate":
+      // The VM's page shows the progress of the copy, which may take hours.
+      return ["vm", "replicate", "--to", String(action.node), "--no-wait", mode, ...positional(action.vm)];
     case "rebalance":
       return ["rebalance", ...(action.limit === undefined ? [] : ["--limit", String(action.limit)]), mode];
     case "node.reboot":
@@ -175,6 +194,7 @@ function argumentsOf(action: Action): string[] {
       return ["vm", "policy", ...policyOptions(action), ...positional(action.vm)];
     case "vm.define":
     case "vm.adopt":
+    case "vm.replicate":
     case "rebalance":
     case "config.restore":
       return plannedArguments(action, "--yes");

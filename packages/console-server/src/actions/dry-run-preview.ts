@@ -16,6 +16,7 @@ const RestorationSchema = z.object({
 
 const READERS: Record<PlannedAction["action"], z.ZodType<Sentences>> = {
   "vm.adopt": PreviewSchema,
+  "vm.replicate": PreviewSchema,
   "vm.define": PreviewSchema,
   rebalance: MovePlanSchema.transform(rebalanceSentences),
   "config.restore": RestorationSchema.transform(({ warnings, changes }) => ({

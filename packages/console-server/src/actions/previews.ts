@@ -61,6 +61,7 @@ function previewDetails(action: ClusterAction, inputs: PreviewInputs): PartialPr
     case "group.remove":
       return groupPreview(action, inputs.machines?.machines ?? []);
     case "vm.adopt":
+    case "vm.replicate":
     case "vm.define":
       return { effects: [PLAN_NEEDS_LOGIN], obstacles: [] };
     case "rebalance":

@@ -63,7 +63,13 @@ export const VmCommandSchema = z.discriminatedUnion("kind", [
     bandwidthMibPerS: MigrationBandwidthSchema.optional(),
     purpose: MovePurposeSchema.optional(),
     /** The local disks go along, into `directory` or else to the paths that they have now. */
-    withDisks: z.object({ directory: AbsolutePathSchema.optional() }).optional(),
+    withDisks: z
+      .object({
+        directory: AbsolutePathSchema.optional(),
+        /** The new process keeps no write to them in its host's page cache. */
+        bypassesCache: z.literal(true).optional(),
+      })
+      .optional(),
   }),
 ]);
 export type VmCommand = z.infer<typeof VmCommandSchema>;

@@ -28,7 +28,9 @@ const SourceMediumSchema = z.object({
 });
 
 export const DiskMoveSchema = z.object({
-  images: z.array(SourceImageSchema.extend({ to: AbsolutePathSchema })).min(1),
+  images: z
+    .array(SourceImageSchema.extend({ to: AbsolutePathSchema, bypassesCache: z.literal(true).optional() }))
+    .min(1),
   /** A medium is not copied if the target has one with the same checksum at `to`. */
   media: z.array(SourceMediumSchema.extend({ to: AbsolutePathSchema, isCopied: z.boolean() })),
   /** The digests of the VM's definition with the files of the source, and with those of the target. */

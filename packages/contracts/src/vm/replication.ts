@@ -175,6 +175,10 @@ export const ReplicationPlanSchema = z.object({
   needsSwitch: z.boolean(),
   /** Why it cannot be switched, in a sentence. Replication then begins only when it has been restarted. */
   switchObstacle: z.string().optional(),
+  /** Only in a dry run: the VM is on `to`, and must first be moved with its disks to `from`. `why` is a clause. */
+  move: z.object({ why: z.string(), sentences: z.array(z.string()) }).optional(),
+  /** Only in a dry run: the VM should be moved like that, but cannot be. */
+  moveRefusal: z.object({ why: z.string(), message: z.string(), hint: z.string() }).optional(),
 });
 export type ReplicationPlan = z.infer<typeof ReplicationPlanSchema>;
 

@@ -17,6 +17,12 @@ import {
   type VmRules,
 } from "@quorate/contracts";
 import type { Arrival, PlanArrival } from "../planner/plan-arrival.ts";
+import {
+  type AdoptedReplication,
+  managedWithOwnDisks,
+  type ReplicationFacts,
+  withReplications,
+} from "./adopt-replicated.ts";
 import { unknownDomain } from "./unmanaged-domain.ts";
 import { objectionToReuse } from "./reused-name.ts";
 import { type HostVersions, needOfAllHosts, networkDefault } from "./view.ts";
@@ -41,6 +47,8 @@ export interface AdoptionFacts {
   readonly hosts: HostVersions;
   /** What hosts lack to run a domain, by its name. */
   readonly lacks: ReadonlyMap<string, readonly UnmetRequirement[]>;
+  /** Only with `--replicate`. */
+  readonly replication?: ReplicationFacts | undefined;
 }
 
 interface Refusal {
@@ -64,7 +72,11 @@ type Method =
   | Refusal;
 
 /** `domain` is null if the VM is defined in Quorate already. */
-export type AdoptionStep = { readonly vm: string; readonly domain: DiscoveredDomain | null } & Method;
+export type AdoptionStep = Method & {
+  readonly vm: string;
+  readonly domain: DiscoveredDomain | null;
+  readonly replication?: AdoptedReplication | undefined;
+};
 
 /**
  * Only the master can choose a VM's new host, and each choice uses up room for the next. So the plan yields the question,
@@ -84,14 +96,15 @@ interface Needs extends Pick<Arrival, "vm" | "memoryMib" | "vcpus" | "storages">
  * QuorateError.
  */
 export function* planAdoption(facts: AdoptionFacts, names: readonly string[]): AsksMaster<AdoptionStep[]> {
-  const { source } = facts;
+  const { source, replication } = facts;
   const domains = new Map(source.domains.map((domain) => [domain.name, domain]));
   const begun = new Map(
     source.records.filter((record) => awaitsMigration(facts, record)).map((record) => [record.vm, record]),
   );
   const loads = facts.targets.map(loadOf);
   const steps: AdoptionStep[] = [];
-  for (const vm of new Set(names.length > 0 ? names : [...domains.keys(), ...begun.keys()].sort())) {
+  const all = [...domains.keys(), ...begun.keys(), ...(replication ? managedWithOwnDisks(facts) : [])];
+  for (const vm of new Set(names.length > 0 ? names : all.sort())) {
     const [record, domain] = [begun.get(vm), domains.get(vm)];
     if (record !== undefined) {
       const needs = { ...record, sameProcessor: source.hostCpuVms?.includes(vm) === true };
@@ -105,7 +118,7 @@ export function* planAdoption(facts: AdoptionFacts, names: readonly string[]): A
         "Run this on the VM's host. To find it: quorate vm discover --node NODE",
       );
   }
-  return steps;
+  return replication === undefined ? steps : withReplications(facts, replication, steps);
 }
 
 function* planDomain(
@@ -230,6 +243,16 @@ function awaitsMigration({ rules, source }: AdoptionFacts, record: VmRecord): bo
 
 /** What the plan says about a VM of host `node`: its `line` in the command's list, and the sentence of a preview. */
 export function adoptionSentences(step: AdoptionStep, node: NodeId): { line: string; preview: string } {
+  const { line, preview } = methodSentences(step, node);
+  const { replication } = step;
+  if (replication === undefined) return { line, preview };
+  if (replication.kind === "replicate")
+    return { line: `${line}\n  ${replication.sentence}`, preview: `${preview} ${replication.sentence}` };
+  const [why, { hint }] = [`It is not replicated, because ${replication.why}.`, replication];
+  return { line: `${line}\n  ${why}\n  what to do: ${hint}`, preview: `${preview} ${why} ${hint}` };
+}
+
+function methodSentences(step: AdoptionStep, node: NodeId): { line: string; preview: string } {
   const { vm } = step;
   switch (step.kind) {
     case "done":

@@ -23,6 +23,7 @@ export interface DiskMoveRequest {
   readonly from: NodeId;
   readonly to: NodeId;
   readonly directory?: string | undefined;
+  readonly bypassesCache?: true | undefined;
 }
 
 const MIB = 2 ** 20;
@@ -82,17 +83,18 @@ export function diskMoveRequest(
   }
   const moving = reports[from]?.copies.find((each) => each.vm === vm)?.migration;
   if (moving !== undefined) throw beingMoved(vm, moving.to);
-  const isBusy = ({ diskArrivals, records }: VmReport) =>
-    diskArrivals?.includes(vm) === true ||
-    records.some((each) => each.vm === vm && each.released?.disks !== undefined);
-  const target = reports[to];
-  if (target !== undefined && isBusy(target))
-    throw new QuorateError(
-      "MACHINE_BUSY",
-      `Node ${to} has not yet deleted the files of an earlier move of ${vm}.`,
-      "Try again in a moment. If this lasts, see there: quorate status",
-    );
-  return { vm, from, to, directory };
+  refuseUndeletedFiles(reports[to], vm);
+  return { vm, from, to, ...withDisks };
+}
+
+export function refuseUndeletedFiles(host: VmReport | undefined, vm: VmId): void {
+  const hasImages = host?.records.some((each) => each.vm === vm && each.released?.disks !== undefined);
+  if (host === undefined || (hasImages !== true && host.diskArrivals?.includes(vm) !== true)) return;
+  throw new QuorateError(
+    "MACHINE_BUSY",
+    `Node ${host.node} has not yet deleted the files of an earlier move of ${vm}.`,
+    "Try again in a moment. If this lasts, see there: quorate status",
+  );
 }
 
 function pathIn(directory: string | undefined, path: string): string {
@@ -124,8 +126,12 @@ export function planDiskMove(
   places: readonly TargetPlace[],
   request: DiskMoveRequest,
 ): { files: MovedFiles; effects: string[] } {
-  const { vm, from, to, directory } = request;
-  const images = source.images.map((image) => ({ ...image, to: pathIn(directory, image.from) }));
+  const { vm, from, to, directory, bypassesCache } = request;
+  const images = source.images.map((image) => ({
+    ...image,
+    to: pathIn(directory, image.from),
+    ...(bypassesCache && { bypassesCache }),
+  }));
   const media = source.media.map((medium) => {
     const path = pathIn(directory, medium.from);
     const same = places.find(

@@ -226,7 +226,7 @@ function isRefused(
   return true;
 }
 
-function whyNotMoved(
+export function whyNotMoved(
   context: RelocatorContext,
   entry: OwnedEntry,
   newest: StoredRecord,

@@ -9,6 +9,7 @@ import type { RelocatorState } from "../master/state.ts";
 import type { VmState } from "../master/vm-state.ts";
 import { type Arrival, planArrival } from "../planner/plan-arrival.ts";
 import { planCutOff, type SupposedLoss } from "../planner/plan-cut-off.ts";
+import { whyNotMovedWithDisks } from "../planner/plan-disk-move.ts";
 import { planDrain } from "../planner/plan-drain.ts";
 import { planWithout } from "../planner/plan-without.ts";
 import type { LoopStates } from "./cluster-reader.ts";
@@ -84,6 +85,10 @@ export class MasterReader {
 
   planDrain(node: NodeId, undrained?: NodeId) {
     return planDrain(this.#states.relocator(), node, this.#states.nowUs(), undrained);
+  }
+
+  whyNotMovedWithDisks(vm: VmId, to: NodeId): string | null {
+    return whyNotMovedWithDisks(this.#states.relocator(), vm, to, this.#states.nowUs());
   }
 
   planArrival(arrival: Arrival) {

@@ -9,6 +9,7 @@ import { isBelow, isHostLocalDisk, readAnyDisks } from "../definition/read-disks
 import { attribute, devicesOf } from "../definition/xml-elements.ts";
 import type { VmDisk } from "../hypervisor/hypervisor.ts";
 import { restoreDisks, storageOf, withMarksOf } from "../storage/kinds.ts";
+import { bypassPageCache } from "../storage/page-cache.ts";
 
 export type Obstacle = SourceFiles["obstacles"][number];
 
@@ -110,8 +111,10 @@ export function withMovedProcess(xml: string, files: MovedFiles): string {
   const domain = moveFiles(xml, files);
   for (const disk of devicesOf(domain, "disk")) {
     const driver = child(disk, "driver");
-    const isMoved = files.images.some(({ target }) => target === targetOf(disk));
-    if (isMoved && attribute(driver, "cache") === "unsafe") driver?.setAttribute("cache", "writeback");
+    const image = files.images.find(({ target }) => target === targetOf(disk));
+    if (image?.bypassesCache === true) bypassPageCache(disk);
+    else if (image !== undefined && attribute(driver, "cache") === "unsafe")
+      driver?.setAttribute("cache", "writeback");
   }
   return domainText(domain);
 }

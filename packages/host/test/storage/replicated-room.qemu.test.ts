@@ -100,6 +100,8 @@ it("the free space leaves out what the copies on that file system may still take
     const free = (await freeBytesIn(host, mount, [])) ?? 0;
     const others = [copy("elsewhere"), copy("mount/lost"), { ...copy(""), path: "/dev/null" }];
     expect(await freeBytesIn(host, mount, [copy("mount/a copy"), ...others])).toBe(free);
+    const leaving = { ...copy("mount/a copy"), isLeaving: true };
+    expect(await freeBytesIn(host, mount, [leaving])).toBe(free + 8 * MIB);
     // This is what a guest's TRIM does.
     await shell("fallocate --punch-hole -l 8M 'mount/a copy'; sync -f mount");
     expect(await freeBytesIn(host, mount, [])).toBe(free + 8 * MIB);

@@ -15,6 +15,8 @@ export type BedStorage = {
   readonly image: { path: string; offset: number };
   /** The disk starts as a local one, and is replicated once the VM runs. */
   readonly isReplicated?: true;
+  /** The guest is installed into this file, and writes to a qcow2 image on top of it, which the test creates. */
+  readonly backingFile?: string;
   /** The size of a replicated disk, if it needs no room for a long series. */
   readonly diskBytes?: number;
   /** A script that restarts the storage's service on the server. */
@@ -96,6 +98,16 @@ export const REPLICATED: BedStorage = {
   },
   isReplicated: true,
   removeFence: 'for device in /dev/quorate/*; do drbdsetup resume-io "$(readlink $device)"; done',
+};
+
+/** What virt-install makes of a cloud image. */
+export const CLOUD_IMAGE: BedStorage = {
+  ...REPLICATED,
+  name: "cloud",
+  disk: { type: "file", source: "<source file='/var/lib/libvirt/images/on-cloud.qcow2'/>" },
+  image: { path: "/var/lib/libvirt/images/on-cloud*.qcow2", offset: 0 },
+  backingFile: "/var/lib/libvirt/images/cloud.raw",
+  diskBytes: 16 * 1024 ** 2,
 };
 
 export const BED_STORAGES: readonly BedStorage[] = [NBD, NFS, NFS3, SAN, REPLICATED];

@@ -36,7 +36,8 @@ export class WriterVm {
   /** Puts the guest on its empty disk, and its definition on `host`. Returns that file's path. */
   async install(host: EmulatedHost): Promise<string> {
     const { name, storage } = this;
-    const { path, offset } = storage.image;
+    const { offset } = storage.image;
+    const path = storage.backingFile ?? storage.image.path;
     if (storage.isReplicated) await host.run(`truncate -s ${storage.diskBytes ?? WRITER_DISK_BYTES} ${path}`);
     const copy = `dd of=${path} seek=${offset} oflag=seek_bytes conv=notrunc,fsync status=none`;
     await this.#holderOfImage(host).run(copy, { input: await assembleWriter() });
@@ -89,7 +90,11 @@ export class WriterVm {
     const lastRun = acknowledged.reduce((last, { run }) => Math.max(last, run), firstRun);
     const { path, offset } = this.storage.image;
     const range = `skip=${offset + firstRun * RUN_BYTES} count=${lastRun - firstRun + 1}`;
-    const read = `dd if=${path} bs=${RUN_BYTES} ${range} iflag=direct,skip_bytes status=none`;
+    const dd = `dd bs=${RUN_BYTES} ${range} status=none`;
+    const read =
+      this.storage.backingFile === undefined
+        ? `${dd} if=${path} iflag=direct,skip_bytes`
+        : `qemu-img convert -U -T none ${path} /tmp/flat.raw; ${dd} if=/tmp/flat.raw iflag=skip_bytes`;
     const holder = this.#holderOfImage(this.acknowledged.at(-1)?.host ?? this.#bed.hosts[0]);
     const packed = await holder.run(`set -o pipefail; ${read} | gzip -1 | base64`);
     const disk = Buffer.concat([

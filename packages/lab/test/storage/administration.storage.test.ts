@@ -4,12 +4,14 @@ import { WRITER_DISK_BYTES } from "../../src/emulated/block-writer.ts";
 import { recentLogs, startCluster, untilWhole } from "../../src/emulated/cluster.ts";
 import { moveIntoContainer, moveOutOfContainer } from "../../src/emulated/container.ts";
 import { failOver } from "../../src/emulated/failover.ts";
-import { CLUSTER_CUT, HANG } from "../../src/emulated/faults.ts";
+import { CLUSTER_CUT, HANG, POWER_CUT } from "../../src/emulated/faults.ts";
 import { printProgress as print } from "../../src/emulated/progress.ts";
 import { StorageBed } from "../../src/emulated/storage-bed.ts";
-import { follow, NFS, SAN } from "../../src/emulated/storage-kinds.ts";
+import { CLOUD_IMAGE, follow, NFS, SAN } from "../../src/emulated/storage-kinds.ts";
 import { WriterVm } from "../../src/emulated/writer-vm.ts";
 import { ROOT } from "../stand-in-plan.ts";
+
+const IMAGES = "/var/lib/libvirt/images";
 
 let bed: StorageBed;
 let nfsSetUp: Promise<void> | undefined;
@@ -43,6 +45,25 @@ describe.runIf(process.arch === "x64")("on hosts with their own kernel", () => {
   });
   afterAll(() => bed?.[Symbol.asyncDispose]());
   beforeEach(({ onTestFailed }) => onTestFailed(async () => print(await recentLogs(bed))));
+
+  it("one command takes a running VM on a cloud image to a failover without a lost write", async () => {
+    const [first, second] = bed.hosts;
+    const vm = new WriterVm(bed, CLOUD_IMAGE, { hasAppArmor: true });
+    const medium = `<disk type='file' device='cdrom'><source file='${IMAGES}/seed.iso'/><target dev='hda'/></disk>`;
+    await first.run(`sed -i "s|'raw' cache='none'|'qcow2'|; s|</devices>|${medium}&|" ${await vm.install(first)}
+head -c 64K /dev/urandom > ${IMAGES}/seed.iso
+qemu-img create -f qcow2 -F raw -b ${CLOUD_IMAGE.backingFile} ${IMAGES}/${vm.name}.qcow2
+virsh define /root/${vm.name}.xml; virsh start ${vm.name}`);
+    await vm.untilWrites(first, 0);
+    print(await follow(bed, "adopt-replicated", (text) => text.replaceAll("web1", vm.name)));
+    expect(await vm.untilWrites(second, Date.now())).toMatchObject({ run: 1 });
+    expect(await second.run(`virsh dumpxml ${vm.name}`)).toMatch(/cache='none'[^]*\/dev\/quorate\//);
+    await first.run(`until quorate vm list | grep -q '^${vm.name} .* pauses  *yes$'; do sleep 1; done`);
+    await Promise.all(bed.hosts.map((host) => host.run("sync")));
+    expect((await failOver(bed, [vm], POWER_CUT, print)).vms).toMatchObject([{ lost: [], late: [] }]);
+    expect(await first.run(`virsh domblklist ${vm.name}`)).toContain("seed.iso");
+    await vm.forget();
+  });
 
   it("the manual leads from an empty server to a failover on NFS", async () => {
     await setUpNfs();

@@ -286,7 +286,10 @@ function stuckText(node: NodeId, stuck: readonly VmLine[]): string {
   const stops = local.map(({ vm }) => `quorate vm stop ${quotedForShell(vm)}`).join("; ");
   const names = others.map(({ vm }) => quotedForShell(vm)).join(" ");
   return (
-    sentence(local, `on local disks. To stop them: ${stops}`) +
+    sentence(
+      local,
+      `on local disks. To move one: quorate vm move NAME NODE --with-disks. To stop them: ${stops}`,
+    ) +
     networks.join("") +
     sentence(others, `unprotected. To have them moved: quorate vm protect ${names}`)
   );

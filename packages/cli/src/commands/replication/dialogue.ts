@@ -18,19 +18,27 @@ export interface Dialogue {
   sleep(ms: number): Promise<void>;
 }
 
+type DialogueOptions = NodeDirs & { json?: boolean; yes?: boolean };
+
 export function withDialogue(
-  options: NodeDirs & { json?: boolean; yes?: boolean },
+  options: DialogueOptions,
   output: Output,
   act: (dialogue: Dialogue) => Promise<CommandResult>,
 ): Promise<CommandResult> {
-  const print = (lines: readonly string[]) => {
-    if (options.json !== true && lines.length > 0) output.write(linesText(lines));
+  return withVms(options, (bus) => act(dialogueOver(bus, options, output)));
+}
+
+export function dialogueOver(bus: Bus, options: DialogueOptions, output: Output): Dialogue {
+  return {
+    bus,
+    nodeId: bus.nodeId,
+    print(lines) {
+      if (options.json !== true && lines.length > 0) output.write(linesText(lines));
+    },
+    confirm: (vm, lines) => confirmPlan(output, options, linesText(lines), `Nothing was done to ${vm}.`),
+    nowMs: () => performance.now(),
+    sleep: (ms) => delay(ms),
   };
-  const confirm = (vm: string, lines: readonly string[]) =>
-    confirmPlan(output, options, linesText(lines), `Nothing was done to ${vm}.`);
-  return withVms(options, (bus, { nodeId }) =>
-    act({ bus, nodeId, print, confirm, nowMs: () => performance.now(), sleep: (ms) => delay(ms) }),
-  );
 }
 
 export function linesText(lines: readonly string[]): string {

@@ -12,7 +12,7 @@ function bytesOf({ disks }: ReplicationPlan): number {
 
 /** Says what `vm replicate` will do to one VM, and what that costs. */
 export function planLines(vm: string, plan: ReplicationPlan, mayRestart: boolean): string[] {
-  const { action, from, to, disks, port, resyncMibPerS } = plan;
+  const { action, from, to, disks, port, resyncMibPerS, move } = plan;
   const restart = restartText(vm, plan, mayRestart);
   if (action === "none")
     return [
@@ -35,7 +35,22 @@ export function planLines(vm: string, plan: ReplicationPlan, mayRestart: boolean
       : []),
     restart,
   ];
-  return [headline(vm, plan), ...details.map((line) => `  ${line}`)];
+  const indented = (lines: readonly string[]) => lines.map((line) => `  ${line}`);
+  const first =
+    move === undefined
+      ? []
+      : [`${vm} first needs a new process, because ${move.why}:`, ...indented(move.sentences)];
+  return [...first, headline(vm, plan), ...indented([...details, ...unmovedLines(plan)])];
+}
+
+function unmovedLines({ moveRefusal, switchObstacle }: ReplicationPlan): string[] {
+  if (moveRefusal === undefined) return [];
+  const { why, message, hint } = moveRefusal;
+  return [
+    ...(switchObstacle === undefined ? [`Until its next start, ${why}.`] : []),
+    "A move with its disks would solve that without a restart, but is not possible:",
+    ...`${message}\n${hint}`.split("\n").map((line) => `  ${line}`),
+  ];
 }
 
 function headline(vm: string, { action, from, to, replaces }: ReplicationPlan): string {

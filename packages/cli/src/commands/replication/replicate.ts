@@ -1,6 +1,8 @@
 /** `quorate vm replicate`. It continues from the state that it finds, so it can be interrupted and repeated. */
+import { posix } from "node:path";
 import {
   codeAfterChanges,
+  FILE_SURVEY_LIMIT_MS,
   type NodeId,
   QuorateError,
   quotedForShell,
@@ -8,8 +10,9 @@ import {
   type ReplicationPlan,
 } from "@quorate/contracts";
 import { BEGINS_LATER } from "@quorate/queries";
-import { issuer } from "@quorate/runtime";
+import { issuer, retryTransient } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
+import { moveTo } from "../vm/move.ts";
 import { nodeNamed } from "../vm/vms.ts";
 import { asFailure } from "../vm/outcomes.ts";
 import { CopyLog } from "./copy-log.ts";
@@ -23,6 +26,7 @@ export interface ReplicateOptions {
   readonly to?: string;
   readonly directory?: string;
   readonly restart?: boolean;
+  readonly dryRun?: boolean;
   readonly wait: boolean;
 }
 
@@ -32,10 +36,17 @@ interface WantedReplication {
   readonly directory: string | undefined;
 }
 
-interface Begun extends Followed {
+/** What happens to a running VM whose disks cannot be switched. */
+type Fallback = "restart" | "next start" | "refuse";
+
+export interface Begun extends Followed {
+  readonly moved: boolean;
   readonly restarted: boolean;
   readonly awaitsRestart: boolean;
 }
+
+export const INTERRUPTION_NOTE =
+  "Ctrl-C is harmless: what has begun goes on, and the same command continues from there.";
 
 /**
  * Each VM is planned only when the one before it has begun, because that one takes a port and space. The data of all of
@@ -44,63 +55,100 @@ interface Begun extends Followed {
 export async function replicateVms(
   dialogue: Dialogue,
   names: readonly string[],
-  { to: host, directory, restart = false, wait }: ReplicateOptions,
+  { to: host, directory, restart = false, dryRun = false, wait }: ReplicateOptions,
 ): Promise<CommandResult> {
   const to = host === undefined ? undefined : await nodeNamed(dialogue.bus, dialogue.nodeId, host);
-  let hasExplained = false;
-  const explainInterruption = () => {
-    if (!hasExplained)
-      dialogue.print([
-        "Ctrl-C is harmless: what has begun goes on, and the same command continues from there.",
-      ]);
-    hasExplained = true;
-  };
-  const begun = await forEachVm(dialogue, names, async (vm): Promise<Begun> => {
-    const { plan, shown } = await order(dialogue, { vm, to, directory }, restart);
-    const log = new CopyLog(dialogue.nowMs());
-    if (restart || plan.switchObstacle === undefined) explainInterruption();
-    const obstacle = plan.switchObstacle ?? (plan.needsSwitch ? await awaitSwitch(dialogue, vm, log) : null);
-    // A VM that has started since the question is not restarted, because the administrator was not told of that.
-    const restarted = obstacle !== null && restart && shown.needsSwitch;
-    const awaitsRestart = obstacle !== null && !restarted;
-    if (awaitsRestart && (shown.switchObstacle === undefined || plan.action === "none"))
-      throw notSwitched(vm, obstacle);
-    if (restarted)
-      await restartVm(dialogue, vm, log).catch((thrown: unknown) => {
-        const error = asFailure(thrown);
-        throw plan.action === "none"
-          ? error
-          : new QuorateError(codeAfterChanges(error), error.message, error.hint);
-      });
-    return { vm, plan, log, restarted, awaitsRestart };
-  });
+  if (dryRun) {
+    const plans = await forEachVm(dialogue, names, async (vm) =>
+      planLines(vm, await request(dialogue, { vm, to, directory }, true), restart),
+    );
+    const preview = { effects: plans.flat().map((line) => line.trim()), obstacles: [] };
+    return { json: { preview }, text: linesText([...plans.flat(), "Nothing was done (--dry-run)."]) };
+  }
+  const notes = [INTERRUPTION_NOTE];
+  const begun = await forEachVm(dialogue, names, (vm) =>
+    beginReplication(dialogue, { vm, to, directory }, restart ? "restart" : "next start", () =>
+      dialogue.print(notes.splice(0)),
+    ),
+  );
   if (wait)
     await followCopies(
       dialogue,
       begun.filter(({ awaitsRestart }) => !awaitsRestart),
     );
-  const machines = begun.map(({ vm, plan: { needsSwitch: _before, ...plan }, restarted, awaitsRestart }) => ({
-    vm,
+  const machines = begun.map(({ plan: { needsSwitch: _before, ...plan }, log: _log, ...outcome }) => ({
     ...plan,
-    restarted,
-    awaitsRestart,
-    confirmedCurrent: wait && !awaitsRestart,
+    ...outcome,
+    confirmedCurrent: wait && !outcome.awaitsRestart,
   }));
   return { json: { machines }, text: linesText(begun.map((each) => resultText(each, wait))) };
 }
 
-/** Shows the plan, asks, and sends the request. */
-async function order(dialogue: Dialogue, wanted: WantedReplication, restart: boolean) {
+/** Shows the plan, asks, and returns when the VM uses its replicated disks or waits for a restart. Throws QuorateError. */
+export async function beginReplication(
+  dialogue: Dialogue,
+  wanted: WantedReplication,
+  fallback: Fallback,
+  beforeWaiting: () => void = () => {},
+): Promise<Begun> {
+  const { vm } = wanted;
+  const restart = fallback === "restart";
   const shown = await request(dialogue, wanted, true);
-  const lines = planLines(wanted.vm, shown, restart);
-  if (shown.action === "none" && !(restart && shown.needsSwitch)) {
-    dialogue.print(lines);
-    return { plan: shown, shown };
-  }
-  await dialogue.confirm(wanted.vm, lines);
-  const plan = await request(dialogue, { ...wanted, to: shown.to }, false);
-  if (plan.port !== shown.port) dialogue.print([`${wanted.vm}: it got TCP port ${plan.port} instead`]);
-  return { plan, shown };
+  if (fallback === "refuse" && shown.switchObstacle !== undefined) throw notSwitchable(vm, shown);
+  const lines = planLines(vm, shown, restart);
+  const isDone = shown.action === "none" && !(restart && shown.needsSwitch);
+  if (isDone) dialogue.print(lines);
+  else await dialogue.confirm(vm, lines);
+  const moved = shown.move !== undefined;
+  if (moved) beforeWaiting();
+  const plan = isDone ? shown : await order(dialogue, wanted, shown);
+  if (plan.port !== shown.port) dialogue.print([`${vm}: it got TCP port ${plan.port} instead`]);
+  const log = new CopyLog(dialogue.nowMs());
+  if (restart || plan.switchObstacle === undefined) beforeWaiting();
+  const obstacle = plan.switchObstacle ?? (plan.needsSwitch ? await awaitSwitch(dialogue, vm, log) : null);
+  // A VM that has started since the question is not restarted, because the administrator was not told of that.
+  const restarted = obstacle !== null && restart && shown.needsSwitch;
+  const awaitsRestart = obstacle !== null && !restarted;
+  if (awaitsRestart && (shown.switchObstacle === undefined || plan.action === "none"))
+    throw notSwitched(vm, obstacle);
+  if (restarted)
+    await restartVm(dialogue, vm, log).catch((thrown: unknown) => {
+      const error = asFailure(thrown);
+      throw plan.action === "none"
+        ? error
+        : new QuorateError(codeAfterChanges(error), error.message, error.hint);
+    });
+  return { vm, plan, log, moved, restarted, awaitsRestart };
+}
+
+/** Carries out the plan that was shown, with its hosts. */
+async function order(dialogue: Dialogue, wanted: WantedReplication, shown: ReplicationPlan) {
+  const { vm, directory } = wanted;
+  if (shown.move === undefined) return await request(dialogue, { ...wanted, to: shown.to }, false);
+  const progress = (text: string) => dialogue.print(text.split("\n").filter((line) => line !== ""));
+  const withDisks = { directory, bypassesCache: true } as const;
+  progress((await moveTo(dialogue.bus, vm, shown.from, progress, { withDisks, isPlanShown: true })).text);
+  const back = { vm, to: shown.to, directory: posix.dirname(shown.disks[0]?.copyPath ?? "") };
+  // The host that the VM has left first deletes its images.
+  return await retryTransient(() => request(dialogue, back, false), ["MACHINE_BUSY"]).catch(
+    (thrown: unknown) => {
+      const error = asFailure(thrown);
+      throw new QuorateError(
+        codeAfterChanges(error),
+        `${vm} was moved to node ${shown.from} with its disks, but is not replicated yet. ${error.message}`,
+        `${error.hint} To continue: quorate vm replicate ${quotedForShell(vm)} --to ${shown.to}`,
+      );
+    },
+  );
+}
+
+function notSwitchable(vm: string, { moveRefusal, switchObstacle }: ReplicationPlan): QuorateError {
+  const restart = `To restart it instead: quorate vm replicate ${quotedForShell(vm)} --restart`;
+  return new QuorateError(
+    "UNSAFE",
+    `${vm} cannot be replicated while it runs. ${moveRefusal?.message ?? switchObstacle}`,
+    moveRefusal === undefined ? restart : `${moveRefusal.hint}\n${restart}`,
+  );
 }
 
 function notSwitched(vm: string, obstacle: string): QuorateError {
@@ -117,15 +165,20 @@ async function request(
   isDryRun: boolean,
 ): Promise<ReplicationPlan> {
   const body = { ...wanted, isDryRun, by: issuer() };
-  return (await bus.request("failover-actuator", "machine-replicate", nodeId, body, REPLICATION_LIMIT_MS))
-    .plan;
+  // A dry run may plan a move with disks.
+  const limitMs = REPLICATION_LIMIT_MS + (isDryRun ? 2 * FILE_SURVEY_LIMIT_MS : 0);
+  return (await bus.request("failover-actuator", "machine-replicate", nodeId, body, limitMs)).plan;
 }
 
-function resultText({ vm, plan: { from, to }, awaitsRestart }: Begun, hasWaited: boolean): string {
+export function resultText(
+  { vm, plan: { from, to }, moved, awaitsRestart }: Begun,
+  hasWaited: boolean,
+): string {
   const name = quotedForShell(vm);
   if (awaitsRestart)
     return `The replication of ${vm} ${BEGINS_LATER}. It cannot fail over before that. To restart it now: quorate vm replicate ${name} --restart`;
+  const back = moved ? ` It runs on node ${from}. To move it back: quorate vm move ${name} ${to}` : "";
   return hasWaited
-    ? `${vm} is replicated: its copies on node ${from} and node ${to} are current.`
+    ? `${vm} is replicated: its copies on node ${from} and node ${to} are current.${back}`
     : `${vm} can fail over while its copies on node ${from} and node ${to} are both current. To check that: quorate vm show ${name}`;
 }

@@ -1,5 +1,5 @@
 /** Gathers what the plan of `vm adopt` is made from. It changes nothing. */
-import { type NodeId, QuorateError, type UnmetRequirement } from "@quorate/contracts";
+import { type NodeId, QuorateError, REPLICATION_LIMIT_MS, type UnmetRequirement } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { type AdoptionFacts, type AdoptionStep, planAdoption } from "@quorate/core-vm";
 import {
@@ -26,8 +26,14 @@ export async function settledPlan(
   bus: Bus,
   nodeId: NodeId,
   names: readonly string[],
+  replicate?: { to: NodeId | undefined },
 ): Promise<AdoptionStep[]> {
-  const attempt = () => unlessVmsOff(bus, bus.nodeId, () => planNow(bus, nodeId, names));
+  const attempt = () =>
+    unlessVmsOff(bus, bus.nodeId, async () => {
+      const facts = await gather(bus, nodeId, names);
+      const replication = replicate && { ...replicate, lacks: await lacksForDrbd(bus, facts) };
+      return await planNow(bus, { ...facts, replication }, names);
+    });
   const plan = () => retryTransient(attempt, RECONNECTING);
   const first = await plan();
   if (isSettled(first)) return first;
@@ -39,8 +45,22 @@ function isSettled(steps: readonly AdoptionStep[]): boolean {
   return !steps.some((step) => step.kind === "stay" && step.awaitsReports === true);
 }
 
-async function planNow(bus: Bus, nodeId: NodeId, names: readonly string[]): Promise<AdoptionStep[]> {
-  const facts = await gather(bus, nodeId, names);
+async function lacksForDrbd(bus: Bus, { source, targets }: AdoptionFacts) {
+  const request = { directory: "/", disks: [] };
+  const answers = [source, ...targets].map(async ({ node }) => {
+    const { lacks } = await bus.request(
+      "failover-actuator",
+      "replication-survey",
+      node,
+      request,
+      REPLICATION_LIMIT_MS,
+    );
+    return [node, lacks] as const;
+  });
+  return new Map(await Promise.all(answers));
+}
+
+async function planNow(bus: Bus, facts: AdoptionFacts, names: readonly string[]): Promise<AdoptionStep[]> {
   const planning = planAdoption(facts, names);
   let next = planning.next();
   while (next.done !== true) {

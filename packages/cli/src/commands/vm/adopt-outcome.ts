@@ -5,7 +5,7 @@ export interface LeftVm {
   readonly vm: string;
   readonly why: string;
   readonly hint: string;
-  /** True if it is managed, but was not migrated to a process that can be fenced. Null if that is not known. */
+  /** True if it is managed, but was not migrated to a process that can be fenced, or not replicated. Null if that is not known. */
   readonly managed: boolean | null;
 }
 

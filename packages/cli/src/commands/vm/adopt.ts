@@ -1,11 +1,13 @@
 import { fetchVmKnowledge, vmLines, type NodeDirs } from "@quorate/queries";
-import { EXIT_CODES, type NodeId, UNGATED_PROCESS_NOTE, printable, QuorateError } from "@quorate/contracts";
+import { EXIT_CODES, type NodeId, isAdoptedProcess, printable, QuorateError } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { type Bus, issuer, retryTransient } from "@quorate/runtime";
 import { adoptionSentences, type AdoptionStep } from "@quorate/core-vm";
 import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { confirm } from "../../prompt.ts";
+import { dialogueOver } from "../replication/dialogue.ts";
+import { replicateAdopted } from "./adopt-replicate.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
 import { failedEntry, type LeftVm, summaryOf } from "./adopt-outcome.ts";
 import { notesText } from "./definition-notes.ts";
@@ -17,6 +19,8 @@ import { pendingText } from "./pending.ts";
 export interface AdoptOptions {
   readonly all?: boolean;
   readonly node?: string;
+  readonly replicate?: boolean;
+  readonly to?: string;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
 }
@@ -39,12 +43,19 @@ export async function adoptVms(
     const hint = "Write: quorate vm adopt NAME..., or: quorate vm adopt --all";
     throw new QuorateError("USAGE", "Name the VMs, or add --all.", hint);
   }
+  if (options.to !== undefined && options.replicate !== true)
+    throw new QuorateError(
+      "USAGE",
+      "--to names the host for a second copy of the disks.",
+      "Add --replicate.",
+    );
   const print = (text: string) => {
     if (paths.json !== true) output.write(printable(text));
   };
   return withVms(paths, async (bus, here) => {
     const nodeId = options.node === undefined ? here.nodeId : await nodeNamed(bus, here.nodeId, options.node);
-    const steps = await settledPlan(bus, nodeId, names);
+    const to = options.to === undefined ? undefined : await nodeNamed(bus, here.nodeId, options.to);
+    const steps = await settledPlan(bus, nodeId, names, options.replicate === true ? { to } : undefined);
     output.keep(steps.map(({ vm }) => vm));
     if (steps.length === 0) {
       const text = `There is no unmanaged VM on node ${nodeId}. To adopt another host's VMs, run this there.\n`;
@@ -67,7 +78,8 @@ export async function adoptVms(
         text: "Nothing was done (--dry-run).\n",
       };
     }
-    if (open.length > 0) await confirm(output, options, "", "Nothing was done.");
+    const replicates = steps.some(({ replication }) => replication?.kind === "replicate");
+    if (open.length > 0 || replicates) await confirm(output, options, "", "Nothing was done.");
     const adopted: { vm: string; node: NodeId; tookMs: number }[] = [];
     for (const step of open) {
       const began = performance.now();
@@ -90,10 +102,15 @@ export async function adoptVms(
         print(`${entry.why}\n  what to do: ${entry.hint}\n`);
       }
     }
+    const managed = steps.filter(({ vm }) => !left.some((each) => each.vm === vm));
+    // The question above has covered this.
+    const second = await replicateAdopted(dialogueOver(bus, { ...paths, yes: true }, output), managed, to);
+    left.push(...second.left);
     if (left.length > 0 && nodeId !== here.nodeId) print(`The commands above are for node ${nodeId}.\n`);
-    const text = summaryOf(adopted.length + done.length, left);
+    const text = summaryOf(steps.length - left.length, left);
+    const replicated = options.replicate === true && { replicated: second.replicated };
     return {
-      json: { node: nodeId, adopted, left, ...unchanged },
+      json: { node: nodeId, adopted, left, ...unchanged, ...replicated },
       text,
       exit: left.length === 0 ? EXIT_CODES.ok : EXIT_CODES.error,
     };
@@ -150,8 +167,7 @@ async function completeAdoption(
     const records = (master ?? own).reports.flatMap((report) =>
       report.node === step.to ? report.records : [],
     );
-    const started = records.find((record) => record.vm === vm)?.started;
-    return line?.node === step.to && started?.given?.includes(UNGATED_PROCESS_NOTE) !== true;
+    return line?.node === step.to && !records.some((record) => record.vm === vm && isAdoptedProcess(record));
   });
   return step.to;
 }

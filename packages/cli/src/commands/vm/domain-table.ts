@@ -39,5 +39,8 @@ function remarksOn({ name, state, meaning: parsed, problem, failover }: Domain):
       : [
           `it is running; to manage it without a restart, run on its host: quorate vm adopt ${quotedForShell(name)}`,
         ]),
+    ...(problem === null && parsed?.disks.some(({ kind }) => kind === "local") === true
+      ? [`to give its local disks failover too: quorate vm adopt ${quotedForShell(name)} --replicate`]
+      : []),
   ].map((remark) => `  ${remark}`);
 }

@@ -17,6 +17,7 @@ import {
   quotedForShell,
   quotedShort,
   nullIfExpected,
+  type VmCommandOf,
 } from "@quorate/contracts";
 import { refuseFailedMove, refuseLateCancel, runsOn, unmovedVm } from "@quorate/core-vm";
 import { poll } from "@quorate/contracts/jobs";
@@ -49,6 +50,11 @@ export interface MoveOptions {
   readonly dryRun?: boolean;
 }
 
+interface ConnectedMove extends Omit<MoveOptions, "withDisks"> {
+  readonly withDisks: VmCommandOf<"move">["withDisks"];
+  readonly isPlanShown?: boolean;
+}
+
 function disksOption(withDisks: MoveOptions["withDisks"]): { directory?: string } | undefined {
   if (typeof withDisks !== "string") return withDisks && {};
   if (posix.isAbsolute(withDisks)) return { directory: posix.normalize(withDisks) };
@@ -62,81 +68,91 @@ export async function moveVm(
   name: string,
   wanted: string,
   progress: (text: string) => void,
-  { bandwidth, purpose, force = false, timeout = IDLE_LIMIT_MS, ...options }: MoveOptions = {},
+  options: MoveOptions = {},
 ): Promise<CommandResult> {
   const withDisks = disksOption(options.withDisks);
-  return withVms(paths, async (bus, { nodeId }) => {
-    const to = await nodeNamed(bus, nodeId, wanted);
-    const known = await fetchNamedVms(bus, nodeId, [name]);
-    const { vm } = lineOf(vmLines(known.own, known.master), name);
-    const began = performance.now();
-    const command = { kind: "move", vm, to, force, bandwidthMibPerS: bandwidth, purpose, withDisks } as const;
-    if (options.dryRun === true) {
-      const { effects, obstacles, notes } = await sendCommand(bus, command, { isDryRun: true });
+  return withVms(paths, async (bus, { nodeId }) =>
+    moveTo(bus, name, await nodeNamed(bus, nodeId, wanted), progress, { ...options, withDisks }),
+  );
+}
+
+/** Like `moveVm`, for a command that is connected already. */
+export async function moveTo(
+  bus: Bus,
+  name: string,
+  to: NodeId,
+  progress: (text: string) => void,
+  { bandwidth, purpose, force = false, timeout = IDLE_LIMIT_MS, withDisks, ...options }: ConnectedMove,
+): Promise<CommandResult> {
+  const { nodeId } = bus;
+  const known = await fetchNamedVms(bus, nodeId, [name]);
+  const { vm } = lineOf(vmLines(known.own, known.master), name);
+  const began = performance.now();
+  const command = { kind: "move", vm, to, force, bandwidthMibPerS: bandwidth, purpose, withDisks } as const;
+  if (options.dryRun === true) {
+    const { effects, obstacles, notes } = await sendCommand(bus, command, { isDryRun: true });
+    return {
+      json: { vm, node: to, preview: { effects, obstacles, notes } },
+      text: linesText([...effects, ...obstacles, ...notes]),
+    };
+  }
+  // The term is read first, so that a change of master during the request leads to a repetition.
+  let asked = await masterOf(bus).catch(nullIfExpected);
+  const { effects, outcome, notes: warnings } = await sendCommand(bus, command);
+  // Only a move that has nothing to do has an outcome at once.
+  if (outcome.length > 0)
+    return { json: { vm, node: to, tookMs: 0, changed: false }, text: linesText(outcome) };
+  if (options.isPlanShown !== true) for (const warning of warnings) progress(`warning: ${warning}\n`);
+  if (withDisks !== undefined && options.isPlanShown !== true) progress(linesText(effects));
+  const log = new MoveLog(began);
+  const show = `See: quorate vm show ${quotedForShell(vm)}`;
+  const forced = new ForcedStops(known);
+  let [begun, activeMs, isRestart] = [false, performance.now(), false];
+  let waits: string[] = [];
+  for (; performance.now() - activeMs < timeout; await delay(POLL_MS)) {
+    const { own, master } = await fetchDuringMove(bus, nodeId, vm);
+    const line = lineOf(vmLines(own, master), vm);
+    const entry = master?.table.find((each) => each.vm === vm);
+    const nowMs = performance.now();
+    waits = stopNotes(line, line.stopping).map((note) => aboutVm(vm, note));
+    if (entry?.isRestarting === true && force) await askToForceOff(bus, { own, master }, line);
+    if (entry?.isRestarting === true && !force && !isRestart) progress(limitNotes({ own, master }, [line]));
+    isRestart ||= entry?.isRestarting === true;
+    progress(forced.news({ own, master }, vm));
+    if (runsOn(line, to)) {
+      const tookMs = Math.round(nowMs - began);
       return {
-        json: { vm, node: to, preview: { effects, obstacles, notes } },
-        text: linesText([...effects, ...obstacles, ...notes]),
+        json: { vm, node: to, tookMs, ...forced.json(vm), ...(warnings.length === 0 ? {} : { warnings }) },
+        text: `${vm} runs on node ${to}; it took ${(tookMs / 1000).toFixed(1)} s.\n`,
       };
     }
-    // The term is read first, so that a change of master during the request leads to a repetition.
-    let asked = await masterOf(bus).catch(nullIfExpected);
-    const { effects, outcome, notes: warnings } = await sendCommand(bus, command);
-    // Only a move that has nothing to do has an outcome at once.
-    if (outcome.length > 0)
-      return { json: { vm, node: to, tookMs: 0, changed: false }, text: linesText(outcome) };
-    for (const warning of warnings) progress(`warning: ${warning}\n`);
-    if (withDisks !== undefined) progress(linesText(effects));
-    const log = new MoveLog(began);
-    const show = `See: quorate vm show ${quotedForShell(vm)}`;
-    const forced = new ForcedStops(known);
-    let [begun, activeMs, isRestart] = [false, performance.now(), false];
-    let waits: string[] = [];
-    for (; performance.now() - activeMs < timeout; await delay(POLL_MS)) {
-      const { own, master } = await fetchDuringMove(bus, nodeId, vm);
-      const line = lineOf(vmLines(own, master), vm);
-      const entry = master?.table.find((each) => each.vm === vm);
-      const nowMs = performance.now();
-      waits = stopNotes(line, line.stopping).map((note) => aboutVm(vm, note));
-      if (entry?.isRestarting === true && force) await askToForceOff(bus, { own, master }, line);
-      if (entry?.isRestarting === true && !force && !isRestart) progress(limitNotes({ own, master }, [line]));
-      isRestart ||= entry?.isRestarting === true;
-      progress(forced.news({ own, master }, vm));
-      if (runsOn(line, to)) {
-        const tookMs = Math.round(nowMs - began);
-        return {
-          json: { vm, node: to, tookMs, ...forced.json(vm), ...(warnings.length === 0 ? {} : { warnings }) },
-          text: `${vm} runs on node ${to}; it took ${(tookMs / 1000).toFixed(1)} s.\n`,
-        };
-      }
-      // During a change of master no node reports the move. The next master takes it over.
-      if (entry === undefined && line.blocked === null) continue;
-      refuseFailedMove(line, {
-        to,
-        hasBegun: begun,
-        isUnplaced: entry?.owner === null,
-        refusal: master?.refusedMoves?.find((each) => each.vm === vm && each.to === to)?.why,
-        hint: entry?.moveFailure?.hint,
-      });
-      // The target of a large VM may take longer than the limit to start, and the source gives that up by itself.
-      if (line.state === "migrating" || line.migration !== undefined || line.blocked !== null)
-        activeMs = nowMs;
-      if (line.movingTo !== null) begun = true;
-      else if (!begun && line.blocked === null && line.node !== to) {
-        // A request that has not started is known only to the master that accepted it, so it is sent again to a new
-        // one.
-        const current = await masterOf(bus).catch(() => asked);
-        if (current?.term !== asked?.term) {
-          [asked, activeMs] = [current, nowMs];
-          await sendCommand(bus, command);
-        } else if (nowMs - activeMs > MOVE_BEGINS_MS) throw unmovedVm(line, "did not start");
-      }
-      const text = log.lines(line, stateText(line.state), entry?.moveFailure, nowMs);
-      if (text !== "") progress(text);
+    // During a change of master no node reports the move. The next master takes it over.
+    if (entry === undefined && line.blocked === null) continue;
+    refuseFailedMove(line, {
+      to,
+      hasBegun: begun,
+      isUnplaced: entry?.owner === null,
+      refusal: master?.refusedMoves?.find((each) => each.vm === vm && each.to === to)?.why,
+      hint: entry?.moveFailure?.hint,
+    });
+    // The target of a large VM may take longer than the limit to start, and the source gives that up by itself.
+    if (line.state === "migrating" || line.migration !== undefined || line.blocked !== null) activeMs = nowMs;
+    if (line.movingTo !== null) begun = true;
+    else if (!begun && line.blocked === null && line.node !== to) {
+      // A request that has not started is known only to the master that accepted it, so it is sent again to a new
+      // one.
+      const current = await masterOf(bus).catch(() => asked);
+      if (current?.term !== asked?.term) {
+        [asked, activeMs] = [current, nowMs];
+        await sendCommand(bus, command);
+      } else if (nowMs - activeMs > MOVE_BEGINS_MS) throw unmovedVm(line, "did not start");
     }
-    const withdraw = `The move stays in effect. To withdraw it: quorate vm start ${quotedForShell(vm)}`;
-    const message = [`${vm} is not on node ${to} yet.`, ...waits].join("\n");
-    throw new QuorateError("REQUEST_TIMEOUT", message, waits.length === 0 ? show : withdraw);
-  });
+    const text = log.lines(line, stateText(line.state), entry?.moveFailure, nowMs);
+    if (text !== "") progress(text);
+  }
+  const withdraw = `The move stays in effect. To withdraw it: quorate vm start ${quotedForShell(vm)}`;
+  const message = [`${vm} is not on node ${to} yet.`, ...waits].join("\n");
+  throw new QuorateError("REQUEST_TIMEOUT", message, waits.length === 0 ? show : withdraw);
 }
 
 /** The migration goes on while this node's processes are replaced, so the command keeps following it. */

@@ -200,6 +200,11 @@ export const VM_QUERIES = {
       copyId: z.string().optional(),
     }),
   })),
+  /** Asks the master why it would refuse to move this VM with its disks. `why` is a clause, or null if it would not. */
+  "machine-plan-disk-move": verb(() => ({
+    request: z.object({ vm: VmIdSchema, to: NodeIdSchema }),
+    answer: answer({ why: z.string().nullable() }),
+  })),
   /** Asks the master how each VM of this host would leave it. `replicated` names such VMs of all hosts. */
   "machine-plan-drain": verb(() => ({
     request: z.object({

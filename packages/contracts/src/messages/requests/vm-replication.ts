@@ -16,7 +16,7 @@ const path = () => z.string().max(4096).startsWith("/");
 
 /** The operator's commands. Any host serves them, except for `machine-restart`. */
 const COMMANDS = {
-  /** `vm replicate`: gives a VM's local disks a second copy, or moves that copy. It never restarts the VM. */
+  /** `vm replicate`: gives a VM's local disks a second copy, or moves that copy. It never restarts or moves the VM. */
   "machine-replicate": verb(() => ({
     request: z.object({
       vm: VmIdSchema,
@@ -95,6 +95,8 @@ const HOST_REQUESTS = {
     request: z.object({
       directory: path(),
       disks: z.array(z.object({ target: z.string(), path: path(), format: z.enum(["raw", "qcow2"]) })),
+      /** The disks will have been moved away. They are measured without their backing files, and their space counts as free. */
+      areMoved: z.boolean().optional(),
     }),
     answer: answer({
       /** A sentence for each prerequisite of DRBD that this host does not meet. */
@@ -117,6 +119,8 @@ const HOST_REQUESTS = {
     answer: answer({
       /** Why the VM must be restarted instead, or null if it can be switched. */
       obstacle: z.string().nullable(),
+      /** Why it should first be moved with its disks into a new process, as a clause. */
+      needsNewProcess: z.string().optional(),
     }),
   })),
   /** Asks a copy's host how far the file or block device at `path` can grow. */

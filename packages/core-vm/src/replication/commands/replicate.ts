@@ -1,6 +1,14 @@
 /** The decisions of `vm replicate`. A refusal is thrown as QuorateError. */
 import {
   type DiskCopy,
+  hostNetworksText,
+  keptNetworksOf,
+  leaveNetworkHint,
+  quotedForShell,
+  type VmId,
+  type VmRecord,
+  type VmReport,
+  type VmRules,
   NEEDS_RESTART,
   type NodeId,
   QuorateError,
@@ -9,11 +17,49 @@ import {
   REPLICATION_PORTS,
   type ReplicationPlan,
 } from "@quorate/contracts";
+import { refuseUndeletedFiles } from "../../commands/move-disks.ts";
 import { copyOn, nextEpoch, otherCopy, withReplacementOrder } from "../records.ts";
 import { type HostReports, reportOfCopy, usableCopies } from "../reported-copies.ts";
 import { type CommandSubject, seeVm } from "./subject.ts";
 
 export type SwitchPlan = Pick<ReplicationPlan, "needsSwitch" | "switchObstacle">;
+
+/** Refuses a VM that would gain no failover. */
+export function refuseUnfitVm(
+  { vm, record }: { vm: VmId; record: VmRecord },
+  rules: readonly VmRules[] | undefined,
+): void {
+  if (record.released === null && record.started?.hasLocalDisk === true)
+    throw new QuorateError(
+      "UNSAFE",
+      `${vm} has a local disk that is not in its definition, so that would not be replicated.`,
+      `Add it first: edit what quorate vm dumpxml ${quotedForShell(vm)} prints, and define that.`,
+    );
+  const networks = keptNetworksOf(record, rules);
+  if (networks.length > 0)
+    throw new QuorateError(
+      "UNSAFE",
+      `${vm} would not fail over, because ${hostNetworksText(networks)}. Nothing was changed.`,
+      leaveNetworkHint(vm),
+    );
+}
+
+/**
+ * Returns where the second copy is to go, as far as that is settled. The command may be repeated after it has moved the VM
+ * to the host that it names, and the copy then goes to the host that the disks have left.
+ */
+export function secondHost(
+  reports: Readonly<Record<NodeId, VmReport>>,
+  { vm, node, record }: { vm: VmId; node: NodeId; record: VmRecord },
+  wanted: { to?: NodeId | undefined; directory?: string | undefined },
+): { to: NodeId | undefined; directory: string | undefined } {
+  const isThere = wanted.to === node;
+  const to = isThere ? record.disksLeft?.at(-1)?.node : wanted.to;
+  if (isThere && to === undefined)
+    throw new QuorateError("USAGE", `The disks of ${vm} are on node ${node}.`, "Name another host.");
+  if (to !== undefined) refuseUndeletedFiles(reports[to], vm);
+  return { to, directory: isThere ? undefined : wanted.directory };
+}
 
 /** The administrator's own disks, whose data becomes that of the replication. */
 export function sourceCopy(id: string, node: NodeId, paths: string[]): DiskCopy {

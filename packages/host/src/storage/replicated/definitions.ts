@@ -14,10 +14,12 @@ export interface LocalDisk {
   readonly target: string;
   readonly path: string;
   readonly format: "raw" | "qcow2";
+  /** A move with disks will merge its backing files into it. */
+  readonly isFlattened?: boolean | undefined;
 }
 
 /** Returns the written disks that are on the VM's host only. Throws UNSAFE if one of them cannot be replicated. */
-export function localDisksOf(xml: string, vm: string): LocalDisk[] {
+export function localDisksOf(xml: string, vm: string, { isFlattened = false } = {}): LocalDisk[] {
   const domain = parseDomain(xml, vm);
   const written = new Set(hostImagesOf(domain).flatMap(({ path, isWritten }) => (isWritten ? path : [])));
   return devicesOf(domain, "disk").flatMap((disk): LocalDisk[] => {
@@ -25,7 +27,7 @@ export function localDisksOf(xml: string, vm: string): LocalDisk[] {
     if (top === undefined || storageOf(top) !== null || !written.has(pathOf(top.source))) return [];
     const [target, path] = [targetOf(disk), pathOf(top.source)];
     const format = formatOf(disk);
-    const objection = objectionTo(disk, vm);
+    const objection = objectionTo(disk, vm, isFlattened);
     if (objection === null) return [{ target, path, format }];
     const [why, remedy] = objection;
     throw new QuorateError(
@@ -36,14 +38,14 @@ export function localDisksOf(xml: string, vm: string): LocalDisk[] {
   });
 }
 
-function objectionTo(disk: Element, vm: string): [why: string, remedy: string] | null {
+function objectionTo(disk: Element, vm: string, isFlattened: boolean): [why: string, remedy: string] | null {
   const format = child(disk, "driver")?.getAttribute("type") || "raw";
   if (format !== "raw" && format !== "qcow2")
     return [`its format is ${format}`, "Convert it to raw or qcow2 with qemu-img convert."];
-  if (layersOf(disk).length > 1)
+  if (layersOf(disk).length > 1 && !isFlattened)
     return [
       "it is based on another image",
-      `Merge them first, on its host and while it runs: virsh blockpull ${quotedForShell(vm)} ${targetOf(disk)} --wait`,
+      `They are merged while it runs: quorate vm start --wait ${quotedForShell(vm)} && quorate vm replicate ${quotedForShell(vm)}`,
     ];
   if (dataStoresOf(disk).length > 0)
     return ["it keeps its data in another file", "Convert it to one file with qemu-img convert."];

@@ -38,6 +38,21 @@ interface Disk {
   readonly mark: StorageMark;
 }
 
+/**
+ * Says in a clause why these disks should be switched in another process, which a move with disks starts. A process keeps
+ * its user and its cache modes, and that move also flattens the disks.
+ */
+export function whyNewProcess(live: Element, targets: readonly string[]): string | undefined {
+  if (isStartedOutside(live)) return "libvirt has started it as a user that other VMs share";
+  for (const [target, disk] of disksOf(live)) {
+    if (!targets.includes(target)) continue;
+    if (layersOf(disk).length > 1) return `its disk ${target} has a backing file`;
+    if (!["none", "directsync", "writethrough"].includes(attribute(child(disk, "driver"), "cache")))
+      return `a failover would lose the writes to its disk ${target} that wait in its host's page cache`;
+  }
+  return undefined;
+}
+
 /** Says in a sentence why these disks cannot be switched now, or returns null if they can. */
 export async function switchObstacle(
   domain: RunningDomain,

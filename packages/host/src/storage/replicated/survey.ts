@@ -68,6 +68,8 @@ export interface CopyFile {
   readonly sizeBytes: number;
   /** False if it has only been ordered. A file that was created and is missing takes no space. */
   readonly isCreated: boolean;
+  /** It is an image that a move will delete, so its space counts as free. */
+  readonly isLeaving?: boolean;
 }
 
 /** Prints the file system and the free bytes of the first path, and then a line for each other path or its directory. */
@@ -95,10 +97,11 @@ export async function freeBytesIn(
   const { exitCode, output } = await runTool(host, command, TIMEOUT);
   if (exitCode !== 0) return null;
   const [[fileSystem, free] = [], ...files] = output.split("\n").map((line) => line.split(" "));
-  const promised = copies.map(({ sizeBytes, isCreated }, index) => {
+  const promised = copies.map(({ sizeBytes, isCreated, isLeaving }, index) => {
     const [own, blocks, blockBytes, type] = files[index] ?? [];
     if (own !== fileSystem) return 0;
-    if (type === "regular") return Math.max(0, sizeBytes - Number(blocks) * Number(blockBytes));
+    const takenBytes = Number(blocks) * Number(blockBytes);
+    if (type === "regular") return isLeaving === true ? -takenBytes : Math.max(0, sizeBytes - takenBytes);
     return isCreated ? 0 : sizeBytes;
   });
   return Math.max(
@@ -120,7 +123,7 @@ export async function roomOf(host: HostContext, path: string, copies: readonly C
 /** The size that the DRBD device of a disk needs, if the guest is to see `guestBytes` or what it sees now. Throws QuorateError. */
 export async function replicatedSizeOf(
   host: HostContext,
-  { path, format }: LocalDisk,
+  { path, format, isFlattened }: LocalDisk,
   guestBytes?: number,
 ): Promise<number> {
   const { isDevice, sizeBytes } = await roomOf(host, path);
@@ -128,12 +131,13 @@ export async function replicatedSizeOf(
   const asReader = { ...host, commandPrefix: [...(host.commandPrefix ?? []), ...asReaderOf(path)] };
   const output = await runToolOrThrow(asReader, command, { ...TIMEOUT, ownGroup: true });
   const info = ImageInfoSchema.parse(JSON.parse(output));
-  const other = info["backing-filename"] ?? info["format-specific"]?.data["data-file"];
+  const backing = isFlattened === true ? undefined : info["backing-filename"];
+  const other = backing ?? info["format-specific"]?.data["data-file"];
   if (other !== undefined)
     throw new QuorateError(
       "UNSAFE",
       `${path} cannot be replicated, because part of its data is in ${other}.`,
-      `Merge them first: virsh blockpull while the VM runs, or else qemu-img rebase -b '' ${quotedForShell(path)}`,
+      `Try again while the VM runs, which merges a backing file. While it is off: qemu-img rebase -b '' ${quotedForShell(path)}`,
     );
   if (isDevice && guestBytes === undefined) return sizeBytes;
   if (format === "raw") return roundUp(guestBytes ?? sizeBytes, SECTOR_BYTES);

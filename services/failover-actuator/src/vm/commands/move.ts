@@ -16,6 +16,7 @@ import {
   masterOf,
   moveObstacles,
 } from "@quorate/queries";
+import type { Bus } from "@quorate/runtime";
 import { clusterStatus } from "./cluster-status.ts";
 import { masterTerm } from "./confirm-off.ts";
 import { answerOf, type CommandAnswer, type CommandContext } from "./context.ts";
@@ -51,16 +52,14 @@ export async function move(
   const { node: master } = await masterOf(bus);
   const order = { vm, to, bandwidthMibPerS, purpose, disks, by: by ?? undefined };
   if (!isDryRun) await bus.request("failover-actuator", "machine-move", master, order, ASK_LIMIT_MS);
-  else if (deps.vmLoop.master.term !== null) refuseOrder(deps, order);
+  else if (disks !== undefined) {
+    const why = await whyNotMovedWithDisks(bus, vm, to);
+    if (why !== null && obstacles.length === 0)
+      plan.obstacles = [`${vm} is not moved to node ${to}: ${why}.`];
+  } else if (deps.vmLoop.master.term !== null) refuseOrder(deps, order);
   // A master that runs 1.1.0 has no dry run, so it refuses only when it gets the order.
   else if (master !== bus.nodeId && !status.hasOlderMaster)
-    await bus.request(
-      "failover-actuator",
-      "machine-command",
-      master,
-      { command: { ...command, withDisks: undefined }, isDryRun },
-      ASK_LIMIT_MS,
-    );
+    await bus.request("failover-actuator", "machine-command", master, { command, isDryRun }, ASK_LIMIT_MS);
   return { ...answerOf(plan), dataMib: disks && dataMibOf(disks) };
 }
 
@@ -79,6 +78,20 @@ export function acceptMove(
   refuseOrder(deps, order);
   deps.vmLoop.toMaster({ kind: "move", ...order });
   return { term };
+}
+
+/** Asks the master. Throws QuorateError. */
+export async function whyNotMovedWithDisks(bus: Bus, vm: string, to: NodeId): Promise<string | null> {
+  const { node } = await masterOf(bus);
+  return (await bus.request("failover-actuator", "machine-plan-disk-move", node, { vm, to }, ASK_LIMIT_MS))
+    .why;
+}
+
+/** Answers that request, on the master. Throws QuorateError. */
+export function forecastDiskMove(deps: MoveDeps, order: { vm: string; to: NodeId }) {
+  masterTerm(deps);
+  refuseOrder(deps, order);
+  return { why: deps.vmLoop.master.whyNotMovedWithDisks(order.vm, order.to) };
 }
 
 function refuseOrder(deps: MoveDeps, order: { vm: string; to: NodeId }): void {

@@ -13,8 +13,14 @@ export function randomId(): string {
   return randomBytes(4).toString("hex");
 }
 
-export function survey(bus: Bus, node: NodeId, directory: string, disks: readonly LocalDisk[] = []) {
-  const request = { directory, disks: [...disks] };
+export function survey(
+  bus: Bus,
+  node: NodeId,
+  directory: string,
+  disks: readonly LocalDisk[] = [],
+  areMoved = false,
+) {
+  const request = { directory, disks: [...disks], areMoved };
   return bus.request("failover-actuator", "replication-survey", node, request, SURVEY_TIMEOUT_MS);
 }
 
@@ -46,6 +52,10 @@ interface WantedCopy {
   readonly from: Pick<DiskCopy, "node" | "paths">;
   readonly to?: NodeId | undefined;
   readonly directory?: string | undefined;
+  /** Images on `to` that will have been moved away. */
+  readonly moved?: readonly LocalDisk[];
+  /** A further check of each host, which returns a sentence if the host does not suit. */
+  readonly objectionTo?: (node: NodeId) => Promise<string | null>;
 }
 
 /**
@@ -53,14 +63,17 @@ interface WantedCopy {
  * Throws QuorateError.
  */
 export async function newCopy(bus: Bus, cluster: ClusterHosts, wanted: WantedCopy): Promise<DiskCopy> {
-  const { vm, disks, from, to } = wanted;
+  const { vm, disks, from, to, moved = [], objectionTo } = wanted;
   const { policy } = cluster;
   const directory = wanted.directory ?? directoryOf(from);
   const bytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const needs = { directory, mustExist: wanted.directory !== undefined, bytes };
   const candidates = await Promise.all(
     candidateHosts(cluster, { vm, from: from.node, to }).map(async ({ node, objection }) => {
-      const found = objection ?? (await survey(bus, node, directory).catch(asObjection));
+      const found =
+        objection ??
+        (await objectionTo?.(node)) ??
+        (await survey(bus, node, directory, moved, moved.length > 0).catch(asObjection));
       return typeof found === "string" ? { node, objection: found } : surveyedHost(node, found, needs);
     }),
   );

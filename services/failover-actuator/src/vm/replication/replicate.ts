@@ -5,6 +5,7 @@ import {
   type DiskCopy,
   type Issuer,
   type NodeId,
+  nullIfExpected,
   QuorateError,
   quotedForShell,
   type Replication,
@@ -15,16 +16,20 @@ import {
   firstRecord,
   freePort,
   planSecondCopy,
+  refuseUnfitVm,
+  secondHost,
   sourceCopy,
   type SwitchPlan,
   type VmsLoop,
   withSecondCopy,
 } from "@quorate/core-vm";
-import { DISKS_MAXIMUM, localDisksOf, vmNumber, withReplication } from "@quorate/host";
+import { localDisksOf, vmNumber, withReplication } from "@quorate/host";
 import type { Bus } from "@quorate/runtime";
 import { refuseUnsupportedHosts } from "../upgrade/unsupported-hosts.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
-import { newCopy, randomId, survey, SURVEY_TIMEOUT_MS } from "./new-copy.ts";
+import { askAboutSwitch, measureDisks, replicableDisks } from "./local-disks.ts";
+import { planMoveFirst } from "./move-first.ts";
+import { newCopy, randomId } from "./new-copy.ts";
 import type { ReplicatedDisks } from "./replicated-disks.ts";
 import { newSecret } from "./secrets.ts";
 import {
@@ -61,29 +66,27 @@ export async function replicate(bus: Bus, deps: ReplicateDeps, request: Replicat
 }
 
 async function begin(bus: Bus, deps: ReplicateDeps, subject: Subject, request: ReplicateRequest) {
+  refuseUnheardHosts(deps);
+  refuseUnfitVm(subject, deps.vmLoop.cluster.policy.rules);
+  const wanted = { ...request, ...secondHost(deps.vmLoop.cluster.reports, subject, request) };
+  const moved = request.isDryRun ? await planMoveFirst(bus, deps.vmLoop.cluster, subject, wanted) : null;
+  if (moved === null) return await beginInPlace(bus, deps, subject, wanted);
+  if ("refusal" in moved) {
+    const { why, refusal } = moved;
+    // The move would have solved what else is in the way, such as a backing file.
+    const plan = await beginInPlace(bus, deps, subject, wanted).catch(nullIfExpected);
+    if (plan === null) throw refusal;
+    return { ...plan, moveRefusal: { why, message: refusal.message, hint: refusal.hint } };
+  }
+  const { disks, copies, move } = moved;
+  const port = freePort([...deps.records.replications.values()]);
+  return { ...planOf(deps, "replicate", { disks, port }, copies, { needsSwitch: true }), move };
+}
+
+async function beginInPlace(bus: Bus, deps: ReplicateDeps, subject: Subject, request: ReplicateRequest) {
   const { vm, to, directory, isDryRun, by } = request;
   const { node, known } = subject;
-  refuseUnheardHosts(deps);
-  const local = localDisksOf(known.xml, vm);
-  if (local.length === 0 || local.length > DISKS_MAXIMUM)
-    throw new QuorateError(
-      "USAGE",
-      local.length === 0
-        ? `${vm} has no local disk, so there is nothing to replicate.`
-        : `${vm} has ${local.length} local disks, and at most ${DISKS_MAXIMUM} can be replicated.`,
-      "See where its disks are: quorate storage list",
-    );
-  if (to === node)
-    throw new QuorateError("USAGE", `The disks of ${vm} are on node ${node}.`, "Name another host.");
-  refuseHotpluggedDisks(subject);
-  const { lacks, sizes } = await survey(bus, node, "/", local);
-  if (lacks.length > 0)
-    throw new QuorateError(
-      "TOOL_MISSING",
-      `Node ${node} cannot replicate ${vm}. Nothing was changed.`,
-      lacks.join(" "),
-    );
-  const disks = local.map(({ target, path }, index) => ({ target, path, sizeBytes: sizes[index] ?? 0 }));
+  const disks = await measureDisks(bus, subject, replicableDisks(subject));
   const source = sourceCopy(
     randomId(),
     node,
@@ -130,27 +133,18 @@ async function moveCopy(
   return { ...plan, replaces: replaced?.node };
 }
 
-async function planSwitch(
-  bus: Bus,
-  { vm, node, known, isRunning }: Subject,
-  disks: Replication["disks"],
-): Promise<SwitchPlan> {
-  if (!isRunning) return { needsSwitch: false };
-  const request = { vm, uuid: known.parsed.uuid, disks };
-  const { obstacle } = await bus.request(
-    "failover-actuator",
-    "replication-switch-obstacle",
-    node,
-    request,
-    SURVEY_TIMEOUT_MS,
-  );
-  return { needsSwitch: true, switchObstacle: obstacle ?? undefined };
+async function planSwitch(bus: Bus, subject: Subject, disks: Replication["disks"]): Promise<SwitchPlan> {
+  if (!subject.isRunning) return { needsSwitch: false };
+  return {
+    needsSwitch: true,
+    switchObstacle: (await askAboutSwitch(bus, subject, disks)).obstacle ?? undefined,
+  };
 }
 
 function planOf(
   { replicated }: ReplicateDeps,
   action: ReplicationPlan["action"],
-  { disks, port }: Replication,
+  { disks, port }: Pick<Replication, "disks" | "port">,
   [from, to]: readonly [DiskCopy, DiskCopy],
   switchPlan: SwitchPlan,
 ): ReplicationPlan {
@@ -178,17 +172,6 @@ function refuseUnheardHosts({ vmLoop }: ReplicateDeps): void {
     "UNSAFE",
     `Node ${unheard.join(", node ")} has not reported yet. Nothing was changed.`,
     "Start all hosts. See: quorate status",
-  );
-}
-
-function refuseHotpluggedDisks({ vm, record }: Subject): void {
-  const given = record.released === null ? (record.started?.given ?? []) : [];
-  const disk = given.find((device) => device.includes("disk"));
-  if (disk === undefined) return;
-  throw new QuorateError(
-    "UNSAFE",
-    `${vm} has ${disk}, which is not in its definition, so it would not be replicated.`,
-    `Add it first: edit what quorate vm dumpxml ${quotedForShell(vm)} prints, and define that.`,
   );
 }
 

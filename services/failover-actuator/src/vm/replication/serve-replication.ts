@@ -1,7 +1,7 @@
 /** Answers the requests for replicated disks. */
 import { type Issuer, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
 import type { VmsLoop } from "@quorate/core-vm";
-import { switchObstacle } from "@quorate/host";
+import { type LocalDisk, switchObstacle, whyNewProcess } from "@quorate/host";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import { masterTerm } from "../commands/confirm-off.ts";
 import { grow, type GrowDeps } from "./grow.ts";
@@ -30,18 +30,24 @@ export function serveReplication(bus: Bus, deps: ReplicationDeps): BusSubscripti
     bus.serve(service, "machine-use-copy", (request) => useCopy(deps, request)),
     bus.serve(service, "machine-grow", (request) => grow(bus, deps, request)),
     bus.serve(service, "machine-restart", (request) => restart(deps, request)),
-    bus.serve(service, "replication-survey", async ({ directory, disks }) => {
+    bus.serve(service, "replication-survey", async ({ directory, disks, areMoved = false }) => {
+      const leaving = disks.map(({ path }) => ({ path, sizeBytes: 0, isCreated: true, isLeaving: areMoved }));
       const [lacks, isDirectory, freeBytes] = await Promise.all([
         drbd.lacks(),
         drbd.isDirectory(directory),
-        drbd.freeBytesIn(directory, ownFiles()),
+        drbd.freeBytesIn(directory, [...ownFiles(), ...leaving]),
       ]);
-      const sizes = lacks.length > 0 ? [] : await Promise.all(disks.map((disk) => drbd.sizeOf(disk)));
+      const sizeOf = (disk: LocalDisk) => drbd.sizeOf({ ...disk, isFlattened: areMoved });
+      const sizes = lacks.length > 0 ? [] : await Promise.all(disks.map(sizeOf));
       return { lacks, isDirectory, freeBytes, sizes };
     }),
-    bus.serve(service, "replication-switch-obstacle", async ({ vm, uuid, disks }) => ({
-      obstacle: replicated.hasStarted(vm) ? await switchObstacle(replicated.domain(uuid), disks) : null,
-    })),
+    bus.serve(service, "replication-switch-obstacle", async ({ vm, uuid, disks }) => {
+      if (!replicated.hasStarted(vm)) return { obstacle: null };
+      const domain = replicated.domain(uuid);
+      const targets = disks.map(({ target }) => target);
+      const needsNewProcess = whyNewProcess(await domain.read(), targets);
+      return { obstacle: await switchObstacle(domain, disks), needsNewProcess };
+    }),
     bus.serve(service, "replication-encryption", (request) => replicated.encryption.answer(request)),
     bus.serve(service, "replication-room", ({ path }) => drbd.roomOf(path, ownFiles())),
     bus.serve(service, "replication-growth", async ({ uuid, target, path, guestBytes }) => {

@@ -8,6 +8,7 @@ import { discover } from "../commands/discover.ts";
 import { exportVm } from "../commands/export.ts";
 import { changeHold, holdLauncher } from "../commands/hold.ts";
 import { planFor, planForDrain, planForNetwork } from "../commands/plan-failures.ts";
+import { forecastDiskMove } from "../commands/move.ts";
 import { answerPlanMoves } from "../commands/plan-moves.ts";
 import { acceptProtection } from "../commands/protect.ts";
 import { answerRelease } from "../commands/hand-back.ts";
@@ -80,6 +81,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
       return {};
     }),
     bus.serve(service, "machine-plan-moves", ({ goal }) => answerPlanMoves(components, goal)),
+    bus.serve(service, "machine-plan-disk-move", (order) => forecastDiskMove(components, order)),
     bus.serve(service, "machine-plan-drain", ({ node, undrained }) =>
       planForDrain(components, node, undrained),
     ),

@@ -1,0 +1,98 @@
+/** `vm adopt --replicate`: which of the adopted VMs are replicated afterwards (ADR 118). */
+import {
+  compareRecords,
+  newestRecordOf,
+  hostNetworksText,
+  keptNetworksOf,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+  type VmRecord,
+} from "@quorate/contracts";
+import { isReplicated } from "../master/disk-copies.ts";
+import type { AdoptionFacts, AdoptionStep } from "./adopt.ts";
+
+export interface ReplicationFacts {
+  readonly to: NodeId | undefined;
+  /** What each host lacks for DRBD, as sentences with their remedies. */
+  readonly lacks: ReadonlyMap<NodeId, readonly string[]>;
+}
+
+export type AdoptedReplication =
+  | { readonly kind: "replicate"; readonly sentence: string }
+  | { readonly kind: "stay"; readonly why: string; readonly hint: string };
+
+const hasOwnDisks = (record: VmRecord) => record.storage === "local" || isReplicated(record);
+
+/** The managed VMs that `--all` takes too, so that a repeated command continues with them. */
+export function managedWithOwnDisks({ source, managed, records }: AdoptionFacts): string[] {
+  return source.records
+    .filter((record) => managed.includes(record.vm) && hasOwnDisks(record))
+    .filter((record) => !records.some((each) => each.vm === record.vm && compareRecords(each, record) > 0))
+    .map(({ vm }) => vm);
+}
+
+/** Adds `replication` to the steps of the VMs with local disks. Throws QuorateError if the hosts cannot replicate. */
+export function withReplications(
+  facts: AdoptionFacts,
+  wanted: ReplicationFacts,
+  steps: readonly AdoptionStep[],
+): AdoptionStep[] {
+  const planned = steps.map((step) => ({ ...step, replication: replicationOf(facts, wanted, step) }));
+  if (planned.some(({ replication }) => replication !== undefined)) refuseUnfitHosts(facts, wanted);
+  return planned;
+}
+
+function replicationOf(
+  { source, records, rules }: AdoptionFacts,
+  { to }: ReplicationFacts,
+  { vm, kind, domain }: AdoptionStep,
+): AdoptedReplication | undefined {
+  const record = newestRecordOf(records.flatMap((each) => (each.vm === vm ? { record: each } : [])))?.record;
+  const isLocal =
+    domain === null
+      ? record !== undefined && hasOwnDisks(record)
+      : domain.meaning?.disks.some((disk) => disk.kind === "local") === true;
+  if (kind === "stay" || !isLocal) return undefined;
+  const networks =
+    domain === null && record !== undefined
+      ? keptNetworksOf(record, rules)
+      : (domain?.meaning?.hostNetworks ?? []);
+  const name = quotedForShell(vm);
+  if (networks.length > 0)
+    return {
+      kind: "stay",
+      why: `${hostNetworksText(networks)}, so it would not fail over`,
+      hint: `If it may run in other hosts' networks of the same name: quorate vm policy ${name} --leave-network yes && quorate vm replicate ${name}${to === undefined ? "" : ` --to ${to}`}`,
+    };
+  const host = to === undefined ? "a second host" : `node ${to}`;
+  const sentence =
+    kind === "keep"
+      ? `Then it is live-migrated to ${host} with its disks, and a second copy replaces its images on node ${source.node}.`
+      : kind === "take"
+        ? `Then its disks are replicated to ${host}.`
+        : domain === null && record !== undefined && isReplicated(record)
+          ? "It is replicated already."
+          : `Its disks are replicated to ${host}. If its process does not allow that, it is first live-migrated there with them.`;
+  return { kind: "replicate", sentence };
+}
+
+function refuseUnfitHosts({ source }: AdoptionFacts, { to, lacks }: ReplicationFacts): void {
+  if (to === source.node)
+    throw new QuorateError("USAGE", `The VMs are on node ${to}.`, "Name another host with --to.");
+  const others = [...lacks.keys()].filter((node) => node !== source.node && (to ?? node) === node);
+  if (others.length === 0)
+    throw new QuorateError(
+      "UNSAFE",
+      `${to === undefined ? "No other host is" : `Node ${to} is not`} there to take a second copy. Nothing was changed.`,
+      "See: quorate status",
+    );
+  const isUnfit = (node: NodeId) => (lacks.get(node) ?? []).length > 0;
+  const unfit = [source.node, ...(others.every(isUnfit) ? others : [])].filter(isUnfit);
+  if (unfit.length === 0) return;
+  throw new QuorateError(
+    "TOOL_MISSING",
+    `Node ${unfit.join(", node ")} cannot replicate disks. Nothing was changed.`,
+    unfit.flatMap((node) => (lacks.get(node) ?? []).map((lack) => `On node ${node}: ${lack}`)).join("\n"),
+  );
+}
