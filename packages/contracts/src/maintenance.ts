@@ -31,6 +31,8 @@ const RebootRunSchema = z.object({
   hosts: z.array(z.object({ node: NodeIdSchema, state: z.enum(["pending", "rebooted", "skipped"]) })),
   /** The VMs that the plan showed as interrupted. The run stops rather than interrupt another. */
   interrupts: z.array(z.string()),
+  /** The VMs that the plan showed as moving with their local disks. 1.1.0 drops the field, and stops at such a VM. */
+  withDisks: z.array(z.string()).optional(),
   /** The VMs that were not in a state to be moved back. */
   leftAway: z.array(z.string()),
   /** It is kept after the end, so that the next run knows where this one was. */

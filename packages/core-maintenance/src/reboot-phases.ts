@@ -1,5 +1,6 @@
 /** The phases of one host's reboot. Each compares the committed run with the cluster, so any master can continue. */
 import {
+  type LeavingVm,
   type NodeId,
   type PlannedMove,
   type RebootRun,
@@ -24,7 +25,9 @@ import type { ClusterView, HostView, VmsView } from "./view.ts";
 export type Action =
   | { readonly kind: "drain"; readonly node: NodeId; readonly untilMs: number | null }
   | { readonly kind: "hand-over"; readonly to: NodeId }
-  | { readonly kind: "move"; readonly move: PlannedMove };
+  | { readonly kind: "move"; readonly move: PlannedMove }
+  /** The VM goes to the first of these hosts that can take its disks. */
+  | { readonly kind: "move-disks"; readonly vm: string; readonly hosts: readonly NodeId[] };
 
 export type Verdict =
   | (Wait & {
@@ -113,8 +116,13 @@ function notEmpty(situation: Situation): Verdict | null {
     moveInProgress(vms, phaseMs) ??
     (backup === undefined ? null : waitFor(backup.why, "work")) ??
     notReady(situation, vms) ??
-    (left === undefined ? notUp(vms) : waitFor(`${left.vm} has not left node ${node} yet.`))
+    (left === undefined ? notUp(vms) : notLeft(left, node))
   );
+}
+
+function notLeft({ vm, disksTo: hosts }: LeavingVm, node: NodeId): Verdict {
+  const wait = waitFor(`${vm} has not left node ${node} yet.`);
+  return hosts === undefined ? wait : { ...wait, action: { kind: "move-disks", vm, hosts } };
 }
 
 function moveInProgress({ vms }: VmsView, phaseMs: number): Verdict | null {
@@ -188,18 +196,21 @@ function notBack(run: RebootRun, { returning, vms }: VmsView): Verdict | null {
   if (move !== undefined)
     return { ...waitFor(`${move.vm} is being moved back.`), action: { kind: "move", move } };
   const excused = new Set([...interrupts, ...leftAway]);
-  for (const { vm, state, mayStayAway, isBackedUp } of vms) {
+  for (const { vm, node, state, mayStayAway, isBackedUp } of vms) {
+    if (!step.vms.includes(vm) || excused.has(vm) || state !== "up") continue;
+    const otherwise = { ...run, leftAway: [...leftAway, vm] };
+    if (run.withDisks?.includes(vm) === true && node !== step.node) {
+      const wait = waitFor(`${vm} is being moved back with its disks.`, isBackedUp ? "work" : "usual");
+      return { ...wait, action: { kind: "move-disks", vm, hosts: [step.node] }, otherwise };
+    }
     const stays = returning.stays.find((each) => each.vm === vm);
-    if (stays === undefined || !step.vms.includes(vm) || excused.has(vm) || state !== "up" || mayStayAway)
-      continue;
+    if (stays === undefined || mayStayAway) continue;
     const wait = waitFor(
       `${vm} cannot return to node ${step.node}: ${stays.why}.`,
       isBackedUp ? "work" : "usual",
     );
     // If the host has lost a bridge or a storage in its reboot, the next one would lose it too.
-    return stays.isRefusedByHost === true
-      ? wait
-      : { ...wait, otherwise: { ...run, leftAway: [...leftAway, vm] } };
+    return stays.isRefusedByHost === true ? wait : { ...wait, otherwise };
   }
   return null;
 }

@@ -11,6 +11,8 @@ import type { ClusterView, HostView, VmsView } from "./view.ts";
 
 export interface RebootRequest extends Pick<RebootRun, "id" | "by" | "update" | "ifNeeded"> {
   readonly nodes: readonly NodeId[] | "all";
+  /** No disks are copied. */
+  readonly leavesLocal?: boolean;
 }
 
 export interface RebootPlan {
@@ -40,7 +42,7 @@ export function endRun(
 
 /** `last` is the run before this one, which must be over. `vms` has the view of each requested host. */
 export function planReboot(
-  { nodes, ...request }: RebootRequest,
+  { nodes, leavesLocal = false, ...request }: RebootRequest,
   last: RebootRun | null,
   view: ClusterView,
   vms: ReadonlyMap<NodeId, VmsView>,
@@ -79,6 +81,16 @@ export function planReboot(
   }));
   const step = firstStep(unfinished?.step, earlier, pending[0]?.node);
   if (step === null) return { hosts, run: null };
+  const interrupts = views.flatMap(interrupted).map(({ vm }) => vm);
+  const withDisks = [
+    ...new Set([
+      ...views.flatMap(({ leaving }) =>
+        leaving.flatMap(({ vm, dataMib }) => (dataMib === undefined ? [] : vm)),
+      ),
+      // The last run has moved these away, and this one brings them back.
+      ...(leavesLocal ? [] : (unfinished?.withDisks?.filter((vm) => step.vms.includes(vm)) ?? [])),
+    ]),
+  ].filter((vm) => !interrupts.includes(vm));
   const run: RebootRun = {
     ...request,
     boots: view.boots,
@@ -89,7 +101,8 @@ export function planReboot(
           state: skipped === null ? "pending" : "skipped",
         },
     ),
-    interrupts: views.flatMap(interrupted).map(({ vm }) => vm),
+    interrupts,
+    ...(withDisks.length > 0 && { withDisks }),
     leftAway: [],
     step,
     drain: unfinished?.step.node === step.node ? unfinished.drain : null,

@@ -66,7 +66,21 @@ function verdictOf(input: Input, phaseMs: number): Verdict {
   );
   if (restarted !== undefined)
     return { failure: `Node ${restarted[0]} has restarted, which was not planned.` };
-  return missingVoter(view, rebooting) ?? PHASES[phase]({ ...input, host, phaseMs });
+  return (
+    missingVoter(view, rebooting) ??
+    PHASES[phase]({ ...input, vms: withPlannedDiskMoves(input), host, phaseMs })
+  );
+}
+
+/** The master forecasts a VM with local disks as shut down, because it never begins such a move by itself. */
+function withPlannedDiskMoves({ run, vms }: Input): Input["vms"] {
+  if (typeof vms === "string") return vms;
+  const leaving = vms.leaving.map((each) =>
+    each.disksTo !== undefined && run.withDisks?.includes(each.vm) === true
+      ? { ...each, how: "live" as const }
+      : each,
+  );
+  return { ...vms, leaving };
 }
 
 /** A host that is half updated stays drained, unless the cluster needs its room for the VMs of a failed one. */

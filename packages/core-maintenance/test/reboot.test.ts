@@ -6,6 +6,54 @@ const layoutOf = ({ vms }: World) => vms.map(({ node }) => node);
 const drainedIn = ({ hosts }: World) =>
   hosts.flatMap(({ node, drainedUntilMs }) => (drainedUntilMs === null ? [] : node));
 
+describe("a rolling reboot of a VM with local disks", () => {
+  function withLocalVm() {
+    const world = new World(1);
+    const vm = { vm: "db", node: 2, isMoving: false, isLocal: true, fitsOn: [1, 2, 3] };
+    world.vms.push(vm);
+    return { world, vm };
+  }
+
+  it("moves it away before its host's reboot, and back", () => {
+    const { world, vm } = withLocalVm();
+    world.begin();
+    expect(world.runs.reboot).toMatchObject({ interrupts: [], withDisks: ["db"] });
+    expect([world.finish()?.state, vm.node, world.violations]).toEqual(["done", 2, []]);
+  });
+
+  it("copies no disks with --leave-local", () => {
+    const { world, vm } = withLocalVm();
+    world.begin({ leavesLocal: true });
+    expect(world.runs.reboot?.interrupts).toEqual(["db"]);
+    world.until(() => world.isIdle || vm.node !== 2);
+    expect([world.runs.reboot?.end?.state, vm.node]).toEqual(["done", 2]);
+  });
+
+  it("stops rather than shut it down, if no host can take it any more", () => {
+    const { world, vm } = withLocalVm();
+    world.begin();
+    vm.fitsOn = [];
+    expect([world.finish(), world.rebooted]).toMatchObject([{ state: "stopped", why: mentioning("db") }, []]);
+  });
+
+  it("leaves it away if it cannot return, and moves it on before that host's reboot", () => {
+    const { world, vm } = withLocalVm();
+    world.begin();
+    vm.fitsOn = [1, 3];
+    expect([world.finish(), world.violations]).toMatchObject([{ state: "done", why: mentioning("db") }, []]);
+  });
+
+  it("brings it back when a run that has stopped is repeated", () => {
+    const { world, vm } = withLocalVm();
+    world.begin({ nodes: [2], update: true });
+    world.faults.add("update");
+    expect([world.finish()?.state, vm.node]).toEqual(["stopped", 1]);
+    world.faults.clear();
+    world.begin({ nodes: [2], update: true });
+    expect([world.finish()?.state, vm.node]).toEqual(["done", 2]);
+  });
+});
+
 describe("a rolling reboot", () => {
   it("reboots each host once, the master last, and brings all VMs back", () => {
     const world = new World(1, 5);

@@ -29,6 +29,8 @@ interface Vm {
   node: NodeId;
   isMoving: boolean;
   isLocal?: boolean;
+  /** The hosts that have room for its local disks. */
+  fitsOn?: NodeId[];
   /** Its guest never shuts down, so its host does not reboot. */
   ignoresShutdown?: boolean;
   isAsked?: boolean;
@@ -99,7 +101,7 @@ export class World {
       ifNeeded: false,
       ...more,
     } as const;
-    const vms = new Map(this.hosts.map(({ node }) => [node, this.#vmsView(node)]));
+    const vms = new Map(this.hosts.map(({ node }) => [node, this.#plannedView(node, more.leavesLocal)]));
     const plan = planReboot(request, this.runs.reboot, this.#view(), vms);
     if ("refusal" in plan) return plan.refusal;
     this.runs = { ...this.runs, reboot: plan.run ?? this.runs.reboot };
@@ -168,6 +170,11 @@ export class World {
     if (effect.kind === "hand-over") this.elect(effect.to);
     if (effect.kind === "move")
       for (const vm of this.vms) if (vm.vm === effect.move.vm) this.#move(vm, effect.move.to);
+    if (effect.kind === "move-disks")
+      for (const vm of this.vms) {
+        const to = effect.hosts.find((node) => vm.fitsOn?.includes(node));
+        if (vm.vm === effect.vm && to !== undefined) this.#move(vm, to, true);
+      }
     if (effect.kind !== "commit") return;
     const { step, end, interrupts } = effect.run;
     this.runs = { ...this.runs, reboot: effect.run };
@@ -178,12 +185,12 @@ export class World {
       this.violations.push("a VM was left behind");
   }
 
-  #move(vm: Vm, to: NodeId): void {
-    if (vm.isMoving || vm.isLocal === true) return;
+  #move(vm: Vm, to: NodeId, withDisks = false): void {
+    if (vm.isMoving || (vm.isLocal === true && !withDisks)) return;
     vm.isMoving = true;
     const result = this.faults.has("migration")
       ? { failedAtMs: this.#nowMs }
-      : { node: to, drainedFrom: vm.node };
+      : { node: to, drainedFrom: withDisks ? undefined : vm.node };
     this.#within(5, () => Object.assign(vm, result, { isMoving: false }));
   }
 
@@ -236,6 +243,15 @@ export class World {
     };
   }
 
+  /** The command line adds the moves with disks to the master's forecast. */
+  #plannedView(node: NodeId, leavesLocal = false): VmsView {
+    const view = this.#vmsView(node);
+    const leaving = view.leaving.map((each) =>
+      each.disksTo === undefined || leavesLocal ? each : { ...each, how: "live" as const, dataMib: 1 },
+    );
+    return { ...view, leaving };
+  }
+
   #vmsView(to: NodeId): VmsView {
     const load = { before: 0, after: 0 };
     const away = this.vms
@@ -252,7 +268,10 @@ export class World {
     return {
       leaving: this.vms
         .filter(({ node }) => node === to)
-        .map(({ vm, isLocal }) => ({ vm, how: isLocal === true ? "stop" : "live", why: "" })),
+        .map(({ vm, isLocal, fitsOn }) => ({
+          ...{ vm, how: isLocal === true ? "stop" : "live", why: "" },
+          disksTo: fitsOn?.filter((node) => node !== to),
+        })),
       vms: this.vms.map(({ vm, node, isMoving, failedAtMs, downWithMib, isAsked }) => ({
         stopping: isAsked === true ? {} : undefined,
         vm,

@@ -1,9 +1,21 @@
-/** Plans which VMs of a drained host can take their local disks along, by dry runs of `vm move --with-disks` (ADR 117). */
-import { FILE_SURVEY_LIMIT_MS, type LeavingVm, type NodeId, QuorateError } from "@quorate/contracts";
+/** Plans and orders the moves by which the VMs of a drained host take their local disks along (ADR 117). */
+import {
+  FILE_SURVEY_LIMIT_MS,
+  type Issuer,
+  type LeavingVm,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+} from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
 /** Gigabit Ethernet, for an estimate without `migration_bandwidth`. */
 const ASSUMED_MIB_PER_S = 100;
+
+function requestMove(bus: Bus, vm: string, to: NodeId, how: { isDryRun: boolean; by?: Issuer | undefined }) {
+  const request = { command: { kind: "move" as const, vm, to, withDisks: {} }, ...how };
+  return bus.request("failover-actuator", "machine-command", bus.nodeId, request, 2 * FILE_SURVEY_LIMIT_MS);
+}
 
 /** Returns the first of the hosts that can take the VM. Otherwise it throws the first refusal. */
 async function firstAccepted(
@@ -13,21 +25,32 @@ async function firstAccepted(
 ): Promise<{ to: NodeId; dataMib: number }> {
   const refusals: unknown[] = [];
   for (const to of hosts) {
-    const request = { command: { kind: "move" as const, vm, to, withDisks: {} }, isDryRun: true };
     try {
-      const { dataMib = 0 } = await bus.request(
-        "failover-actuator",
-        "machine-command",
-        bus.nodeId,
-        request,
-        2 * FILE_SURVEY_LIMIT_MS,
+      const { dataMib = 0, obstacles } = await requestMove(bus, vm, to, { isDryRun: true });
+      if (obstacles.length === 0) return { to, dataMib };
+      refusals.push(
+        new QuorateError(
+          "MIGRATION_REFUSED",
+          obstacles.join(" "),
+          `See: quorate vm show ${quotedForShell(vm)}`,
+        ),
       );
-      return { to, dataMib };
     } catch (error) {
       refusals.push(error);
     }
   }
   throw refusals[0];
+}
+
+/** Orders the move to the first of the hosts that can take the VM, and does not wait for it. Throws QuorateError. */
+export async function orderDiskMove(
+  bus: Bus,
+  vm: string,
+  hosts: readonly NodeId[],
+  by: Issuer | undefined,
+): Promise<void> {
+  const { to } = await firstAccepted(bus, vm, hosts);
+  await requestMove(bus, vm, to, { isDryRun: false, by });
 }
 
 /** Returns the forecast with each VM that can take its disks along as a live migration. For the others it adds why they cannot. */

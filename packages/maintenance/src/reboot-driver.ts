@@ -4,6 +4,7 @@ import { printDocument, setConfigVersion, setMaintenanceUntil } from "@quorate/c
 import { ASK_LIMIT_MS, rebootText } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import { type ClusterState, COMMIT_LIMIT_MS, commitRuns, readConfiguration } from "./cluster-state.ts";
+import { orderDiskMove } from "./disk-moves.ts";
 import { observeHosts, observeVms } from "./observe.ts";
 
 /** Runs the core of a rolling reboot on the master. */
@@ -89,6 +90,8 @@ export class RebootDriver {
           ASK_LIMIT_MS,
         );
       }
+      case "move-disks":
+        return orderDiskMove(bus, effect.vm, effect.hosts, by);
       default:
         return assertNever(effect);
     }

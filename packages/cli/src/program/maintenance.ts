@@ -5,7 +5,7 @@ import type { Output } from "../output.ts";
 import { type SetAction, withNodeOptions } from "./registration.ts";
 
 export function addReboot(node: Command, output: Output, setAction: SetAction): void {
-  const planning = ["update", "ifNeeded", "interruptOnly", "dryRun"];
+  const planning = ["update", "ifNeeded", "leaveLocal", "interruptOnly", "dryRun"];
   const command = withNodeOptions(node.command("reboot"), "act")
     .summary("reboot hosts one at a time, while their VMs keep running")
     .description("show a plan, ask, and then drain, reboot and refill one host at a time, the master last")
@@ -13,6 +13,7 @@ export function addReboot(node: Command, output: Output, setAction: SetAction): 
     .option("--all", "all hosts; continues a run of the last day that was not completed")
     .option("--update", "run /etc/quorate/update on each host before its reboot")
     .option("--if-needed", "do not reboot a host without a new kernel or /run/reboot-required")
+    .option("--leave-local", "copy no disks: shut VMs with local disks down with their host")
     .option(
       "--interrupt-only <vms>",
       "refuse to interrupt other VMs than these, separated by commas; '' for none",

@@ -86,6 +86,30 @@ describe.runIf(process.arch === "x64")("a rolling reboot of three hosts", LONG, 
 
   it("restarts no guest, brings each back, and is notified twice", () => expectUnnoticedReboot());
 
+  it("takes a VM's local disk along and back, unless it is told to leave that", async () => {
+    const [home, disk] = [bed.hosts.host(4), "/var/lib/libvirt/images/local.qcow2"];
+    await home.run(`qemu-img create -f qcow2 ${disk} 1G; qemu-io -c 'write -P 7 500M 2M' ${disk}
+virt-install --import --name local --memory 16 --osinfo require=off --network none --graphics none --disk ${disk} --noautoconsole
+quorate vm adopt local --yes`);
+    const command = `quorate node reboot ${home.name} --yes`;
+    expect(await said(`${command} --leave-local --dry-run`)).toContain("local is shut down");
+    expect(await said(`${command} --dry-run`)).toMatch(/disks of local go along: \d+ MiB/);
+    const [boots, nodes] = [await bed.bootIds(), await bed.vmNodes()];
+    await bed.first.run(`${command} --interrupt-only '' --no-wait`);
+    expect(await bed.untilRunEnds()).toMatchObject({ state: "done" });
+    expect([await rebootedSince(boots), await bed.vmNodes()]).toEqual([[false, true, false], nodes]);
+    const log = await said("quorate why vm:local");
+    expect(log).toContain("with its disks");
+    expect(await home.run("grep -c 'incoming' /var/log/libvirt/qemu/local.log")).toBe("1\n");
+    await home.run(`quorate vm forget local --force --yes; qemu-io -c 'read -P 7 500M 2M' ${disk}`);
+    expect(await bed.onAll("ls -A /var/lib/libvirt/images | grep local || true")).toEqual([
+      "",
+      "local.qcow2\n",
+      "",
+    ]);
+    expect(await bed.settle()).toEqual([1, 1, 1]);
+  });
+
   it("stops at a failed update, can be cancelled, and continues when repeated", async () => {
     const [boots, nodes] = [await bed.bootIds(), await bed.vmNodes()];
     const update = `${ALL} --update --if-needed`;

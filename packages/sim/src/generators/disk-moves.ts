@@ -51,7 +51,22 @@ function crashAtStep(round: Round, node: NodeId, steps: readonly string[], token
   );
 }
 
+const rollingReboot = inRounds({
+  name: "disk-move-reboot",
+  about:
+    "All hosts are rebooted in turn. A VM with a local disk leaves each with its disk, and is not restarted.",
+  tokens: 41,
+  vms: 1,
+  setup: { vmRecords: { [VM]: LOCAL_DISK } },
+  play(round) {
+    round.at(1, { kind: "rolling-reboot", via: round.random.pick(round.ids) });
+    round.expectStarts(1, 40, 0, [VM]);
+    if (round.ids.length === 3) round.at(40, { kind: "expect-taken-down", hosts: 3 });
+  },
+});
+
 export const diskMoves: readonly Generator[] = [
+  rollingReboot,
   diskMoveCase(
     "crash",
     "The failover-actuator of the source, the target or both crashes during a move with disks. The guest is not restarted.",

@@ -47,7 +47,7 @@ export function withWorkload(base: Generator): Generator {
   };
 }
 
-/** Some VMs begin with a local disk, and definitions add and remove one. Half of the orderly stops are poweroffs. */
+/** Some VMs begin with a local disk, definitions add and remove one, and moves take it along. Half of the orderly stops are poweroffs. */
 function withLocalDisks(schedule: Schedule, { random }: GeneratorInput): Schedule {
   const local = VMS.filter(() => random.chance(0.6));
   const actions = schedule.actions.map((action): FaultAction => {
@@ -55,7 +55,11 @@ function withLocalDisks(schedule: Schedule, { random }: GeneratorInput): Schedul
     const isDefinition = action.kind === "vm-command" && action.command === "define";
     return isDefinition && random.chance(0.5) ? { ...action, command: "define-local" } : action;
   });
-  return { ...schedule, vmRecords: Object.fromEntries(local.map((vm) => [vm, LOCAL_DISK])), actions };
+  return {
+    ...schedule,
+    vmRecords: Object.fromEntries(local.map((vm) => [vm, LOCAL_DISK])),
+    actions: actions.map((action) => (action.kind === "vm-move" ? { ...action, withDisks: true } : action)),
+  };
 }
 
 /** Each sequence ends with a running VM if nothing interferes, so that most VMs run for most of the time. */

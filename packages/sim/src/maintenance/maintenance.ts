@@ -1,4 +1,4 @@
-import type { NodeId } from "@quorate/contracts";
+import { type NodeId, nullIfExpected } from "@quorate/contracts";
 import {
   endRun,
   isOver,
@@ -10,6 +10,8 @@ import {
 import { MaintenanceChecker } from "../checkers/maintenance-checker.ts";
 import type { Node } from "../host/node.ts";
 import type { ClusterSetup, Violate } from "../options.ts";
+import type { LocalImages } from "../vm/local-images.ts";
+import { orderMove } from "../vm/move-orders.ts";
 import { configOf, newestRevision } from "../world/config.ts";
 import type { Network } from "../world/network.ts";
 import type { Operator } from "../world/operator.ts";
@@ -28,6 +30,7 @@ type MaintainedWorld = Timeline & {
   readonly network: Network;
   readonly operator: Operator;
   readonly checker: { violate: Violate };
+  readonly localImages: LocalImages;
 };
 
 /** The commands `node reboot` and `shutdown`, and the hosts' supervisors, which poll from the first such command on. */
@@ -52,7 +55,10 @@ export class Maintenance {
       for (const { node } of view.hosts) {
         const seen = observeVms(cluster, { node, phase: "check", vms: [] });
         if (typeof seen === "string") return;
-        vms.set(node, seen);
+        const leaving = seen.leaving.map((each) =>
+          each.disksTo === undefined ? each : { ...each, how: "live" as const, dataMib: 1 },
+        );
+        vms.set(node, { ...seen, leaving });
       }
       const plan = planReboot(
         { id: `reboot-${via.nowUs()}`, nodes: "all", update: false, ifNeeded: false },
@@ -125,6 +131,14 @@ export class Maintenance {
         world.countFault("host-shut-down");
         world.operator.drain(host, { downUs: this.offUs, powersOff: true });
       },
+      moveDisks: (vm, [to = host.id]) =>
+        host.actuator.deliverToVms(({ loop }) => {
+          try {
+            orderMove(world, loop, vm, to, true);
+          } catch (error) {
+            nullIfExpected(error);
+          }
+        }),
     });
     this.supervisors.set(host, supervisor);
     return supervisor;

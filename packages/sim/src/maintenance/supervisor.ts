@@ -1,4 +1,10 @@
-import { assertNever, type HostMaintenance, type RebootRun, type ShutdownRun } from "@quorate/contracts";
+import {
+  assertNever,
+  type HostMaintenance,
+  type NodeId,
+  type RebootRun,
+  type ShutdownRun,
+} from "@quorate/contracts";
 import {
   type DriverState,
   hostOrder,
@@ -23,6 +29,7 @@ type SupervisorDeps = {
   readonly ask: AskHost;
   reboot(run: string): void;
   powerOff(run: string): void;
+  moveDisks(vm: string, hosts: readonly NodeId[]): void;
 };
 
 /** One boot's part in rolling reboots and shutdowns: packages/maintenance around the real core. */
@@ -156,6 +163,8 @@ export class Supervisor {
           loop.toMaster({ kind: "move", vm, to, purpose: { cause: "undrain", from, why } }),
         );
       }
+      case "move-disks":
+        return this.deps.moveDisks(effect.vm, effect.hosts);
       default:
         assertNever(effect);
     }

@@ -1,5 +1,6 @@
 import { someNames } from "@quorate/contracts";
 import type { RebootPlan } from "@quorate/core-maintenance";
+import { diskMovesText } from "@quorate/maintenance";
 
 const SKIPS = {
   "not-needed": "it needs no reboot",
@@ -7,7 +8,10 @@ const SKIPS = {
 } as const;
 
 /** One sentence for each host, and one for each VM that would be interrupted. */
-export function planLines({ hosts, run }: RebootPlan): { effects: string[]; obstacles: string[] } {
+export function planLines(
+  { hosts, run }: RebootPlan,
+  bandwidthMibPerS?: number,
+): { effects: string[]; obstacles: string[] } {
   const steps =
     run?.update === true ? `, updated and${run.ifNeeded ? ", if it then needs that," : ""}` : " and";
   const effects = hosts.map(({ node, skipped, leaving }) => {
@@ -15,7 +19,14 @@ export function planLines({ hosts, run }: RebootPlan): { effects: string[]; obst
       return `Node ${node} only gets its VMs back: ${SKIPS[skipped]}.`;
     if (skipped !== null) return `Node ${node} is skipped: ${SKIPS[skipped]}.`;
     const live = leaving.flatMap(({ vm, how }) => (how === "live" || how === "after-backup" ? vm : []));
-    return `Node ${node} is drained${steps} rebooted.${live.length === 0 ? "" : ` Live-migrated: ${someNames(live)}.`}`;
+    const disks = diskMovesText(leaving, bandwidthMibPerS);
+    return [
+      `Node ${node} is drained${steps} rebooted.`,
+      ...(live.length === 0 ? [] : [`Live-migrated: ${someNames(live)}.`]),
+      ...(disks === null
+        ? []
+        : [`${disks} The way back takes as long. To copy no disks, add --leave-local.`]),
+    ].join(" ");
   });
   const obstacles = hosts
     .filter(({ skipped }) => skipped === null)

@@ -1,6 +1,6 @@
 /** `quorate node reboot` only plans and commits the run, and then reports on it. The master carries it out. */
 import { randomUUID } from "node:crypto";
-import { type NodeId, QuorateError, type RebootRun, someNames } from "@quorate/contracts";
+import { type ClusterConfig, type NodeId, QuorateError, type RebootRun, someNames } from "@quorate/contracts";
 import {
   isOver,
   isShutdownOver,
@@ -8,7 +8,14 @@ import {
   type RebootRequest,
   type VmsView,
 } from "@quorate/core-maintenance";
-import { type ClusterState, commitRuns, observeHosts, observeVms, readCluster } from "@quorate/maintenance";
+import {
+  type ClusterState,
+  commitRuns,
+  observeHosts,
+  observeVms,
+  readCluster,
+  withDiskMoves,
+} from "@quorate/maintenance";
 import { findNode, type NodeDirs, rebootText } from "@quorate/queries";
 import { type Bus, issuer, retryTransient } from "@quorate/runtime";
 import type { CommandResult, Output } from "../../output.ts";
@@ -18,7 +25,8 @@ import { linesText } from "../replication/dialogue.ts";
 import { planLines } from "./reboot-plan-text.ts";
 import { cancel, follow } from "./reboot-progress.ts";
 
-type Flag = "all" | "update" | "ifNeeded" | "dryRun" | "yes" | "wait" | "cancel" | "follow" | "json";
+type Flag =
+  "all" | "update" | "ifNeeded" | "leaveLocal" | "dryRun" | "yes" | "wait" | "cancel" | "follow" | "json";
 export type RebootOptions = NodeDirs & Partial<Record<Flag, boolean>> & { readonly interruptOnly?: string };
 
 export function reboot(
@@ -38,11 +46,16 @@ export function reboot(
   return withBus(options, async (bus) => {
     if (options.cancel === true) return retryTransient(() => cancel(bus));
     if (options.follow === true) return follow(bus, (await readCluster(bus)).runs.reboot, print);
-    const request = await requestOf(bus, names, options);
+    const { config } = await configurationInForce(bus, bus.nodeId);
+    const request = requestOf(config, names, options);
     const { plan } = await retryTransient(() => planNow(bus, request, false), TRANSIENT);
     const interrupts = plan.run?.interrupts ?? [];
     refuseInterruptions(interrupts, request, options);
-    const json = { hosts: plan.hosts, interrupts, ...planLines(plan) };
+    const json = {
+      hosts: plan.hosts,
+      interrupts,
+      ...planLines(plan, config.machines?.migrationBandwidthMibPerS),
+    };
     const interruptions =
       json.obstacles.length === 0
         ? ["No VM has to be interrupted."]
@@ -62,14 +75,13 @@ export function reboot(
 
 const TRANSIENT = ["NOT_MASTER", "CONFIG_STALE", "MACHINE_BUSY"] as const;
 
-async function requestOf(
-  bus: Bus,
+function requestOf(
+  config: ClusterConfig,
   names: readonly string[],
-  { update = false, ifNeeded = false }: RebootOptions,
-): Promise<RebootRequest> {
-  const { config } = await configurationInForce(bus, bus.nodeId);
+  { update = false, ifNeeded = false, leaveLocal = false }: RebootOptions,
+): RebootRequest {
   const nodes = names.length === 0 ? "all" : names.map((name) => findNode(config, name).id);
-  return { id: randomUUID().slice(0, 8), by: issuer(), nodes, update, ifNeeded };
+  return { id: randomUUID().slice(0, 8), by: issuer(), nodes, update, ifNeeded, leavesLocal: leaveLocal };
 }
 
 function refuseInterruptions(
@@ -113,8 +125,11 @@ async function planNow(bus: Bus, request: RebootRequest, createsRecords: boolean
   const view = await observeHosts(bus, cluster);
   const vms = new Map<NodeId, VmsView>();
   for (const { node, own } of view.hosts)
-    if (own !== null && (request.nodes === "all" || request.nodes.includes(node)))
-      vms.set(node, await observeVms(bus, cluster, { node, phase: "check", vms: [] }));
+    if (own !== null && (request.nodes === "all" || request.nodes.includes(node))) {
+      const seen = await observeVms(bus, cluster, { node, phase: "check", vms: [] });
+      const leaving = request.leavesLocal === true ? seen.leaving : await withDiskMoves(bus, seen.leaving);
+      vms.set(node, { ...seen, leaving });
+    }
   const plan = planReboot(request, cluster.runs.reboot, view, vms);
   if (!("refusal" in plan)) return { cluster, plan };
   throw new QuorateError(
@@ -130,8 +145,12 @@ async function begin(bus: Bus, request: RebootRequest, shown: RebootRun): Promis
     cluster,
     plan: { run },
   } = await planNow(bus, request, true);
-  const harmOf = ({ hosts, interrupts }: RebootRun) =>
-    new Set([...interrupts, ...hosts.flatMap(({ node, state }) => (state === "pending" ? node : []))]);
+  const harmOf = ({ hosts, interrupts, withDisks = [] }: RebootRun) =>
+    new Set([
+      ...interrupts,
+      ...withDisks.map((vm) => `/disks of ${vm}`),
+      ...hosts.flatMap(({ node, state }) => (state === "pending" ? node : [])),
+    ]);
   if (run === null || !harmOf(run).isSubsetOf(harmOf(shown)))
     throw new QuorateError(
       "UNSAFE",
