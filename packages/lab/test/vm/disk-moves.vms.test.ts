@@ -49,9 +49,8 @@ describe.runIf(process.arch === "x64")("a move with disks", { timeout: 240_000 }
     await vi.waitFor(() => product.shell(SOURCE, "virsh define /tmp/vm1.xml && virsh start vm1"), POLL);
     // Lab hosts have no DRBD.
     const replicating = "quorate vm adopt vm1 --replicate --yes 2>&1; quorate vm discover";
-    await expect
-      .poll(() => product.shell(SOURCE, replicating), POLL)
-      .toEqual(mentioning("apt-get install drbd-utils", "quorate vm adopt vm1 --replicate"));
+    const refusal = mentioning("apt-get install drbd-utils", "quorate vm adopt vm1 --replicate");
+    await vi.waitFor(async () => expect(await product.shell(SOURCE, replicating)).toEqual(refusal), POLL);
     await vi.waitFor(() => succeeds(SOURCE, "vm", "adopt", "vm1", "--yes"), POLL);
     await vi.waitUntil(async () => (await line())?.state === "running", POLL);
     firstRun = (await answer()).run;
