@@ -24,23 +24,25 @@ export {
 } from "./vm/schema.ts";
 export {
   aboutVm,
-  type KnownVms,
   forgottenNote,
-  linesOf,
-  shuttingDownOf,
-  type VmKnowledge,
-  vmLines,
-  vmTable,
   noOtherHostNotes,
   pendingNote,
   proofNeeded,
   relocatable,
+  hostNetworkNotes,
+} from "./vm/notes.ts";
+export {
+  type KnownVms,
+  linesOf,
+  shuttingDownOf,
+  type VmKnowledge,
+  vmLines,
   releasedOf,
   unprotectedOf,
   type DesiredState,
-  hostNetworkNotes,
   usesLocalDisk,
 } from "./vm/lines.ts";
+export { vmTable } from "./vm/table.ts";
 export {
   type CopyLine,
   BEGINS_LATER,

@@ -1,6 +1,8 @@
 /** The VMs that a change has left without failover, or less safe than at their start (ADR 92). */
 import { type NodeId, type Problem, quotedForShell, unmanagedMemoryMib } from "@quorate/contracts";
-import { linesOf, relocatable, unpreparedNote, type VmKnowledge } from "../vm/lines.ts";
+import { linesOf, type VmKnowledge } from "../vm/lines.ts";
+import { relocatable } from "../vm/notes.ts";
+import { unpreparedNote } from "../vm/troubles.ts";
 import type { VmLine } from "../vm/schema.ts";
 import type { Status } from "./schema.ts";
 

@@ -7,17 +7,8 @@ import { healthProblems } from "../vm/health.ts";
 import { leftoverProblems } from "../vm/leftovers.ts";
 import { replicateCommand } from "../vm/replicate-hint.ts";
 import type { VmLine } from "../vm/schema.ts";
-import {
-  aboutVm,
-  forgottenNote,
-  hostNetworkNotes,
-  type KnownVms,
-  linesOf,
-  noOtherHostText,
-  proofNeeded,
-  unprotectedOf,
-  type VmKnowledge,
-} from "../vm/lines.ts";
+import { aboutVm, forgottenNote, hostNetworkNotes, noOtherHostText, proofNeeded } from "../vm/notes.ts";
+import { type KnownVms, linesOf, unprotectedOf, type VmKnowledge } from "../vm/lines.ts";
 import type { ServiceReply } from "./snapshot.ts";
 import { lostStorages } from "./storages.ts";
 import { lackedEverywhere, lackProblems } from "../vm/offers.ts";

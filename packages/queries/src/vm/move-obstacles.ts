@@ -1,6 +1,7 @@
 import { type NodeId, quotedForShell } from "@quorate/contracts";
 import { currentCopies } from "./copy-texts.ts";
-import { hostNetworkNotes, usesLocalDisk } from "./lines.ts";
+import { hostNetworkNotes } from "./notes.ts";
+import { usesLocalDisk } from "./lines.ts";
 import type { VmLine } from "./schema.ts";
 
 /** What a VM's line shows against a move to this node. The master knows more, and decides. */
