@@ -28,6 +28,11 @@ export function isPerHost(kind: string | null): boolean {
   return Object.hasOwn(PER_HOST, kind ?? "");
 }
 
+/** libvirt gives such names to the bridges of those networks, and a NIC may name the bridge instead of the network. */
+export function isLibvirtBridge(name: string): boolean {
+  return /^virbr\d+$/.test(name);
+}
+
 /** The libvirt network that a NIC is on. */
 export interface NicNetwork {
   readonly name: string;

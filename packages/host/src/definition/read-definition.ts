@@ -5,7 +5,7 @@ import type { VmDefinition, VmNic } from "../hypervisor/hypervisor.ts";
 import { child, children } from "./disk-layers.ts";
 import { differencesElsewhere } from "./host-differences.ts";
 import { canonicalUuid } from "./identity.ts";
-import { isPerHost, networkOfNic } from "./libvirt-networks.ts";
+import { isLibvirtBridge, isPerHost, networkOfNic } from "./libvirt-networks.ts";
 import { vmMac, vmNumber } from "./vm-number.ts";
 import { isGatedPort } from "./open-vswitch.ts";
 import { parseDomain, definitionError, positionOf, textOf } from "./parse-domain.ts";
@@ -134,6 +134,9 @@ export function readNic(nic: Element): Omit<VmNic, "mac"> {
   return {
     ...{ kind: port === null ? kind : `${kind} (${port})`, source: name, gated: isTap },
     ...(isHooked ? { hooked: true } : {}),
-    ...(network !== null && { network: network.name, ...(isPerHost(network.kind) && { isPerHost: true }) }),
+    ...(network !== null && { network: network.name }),
+    ...((network === null ? kind === "bridge" && isLibvirtBridge(name) : isPerHost(network.kind)) && {
+      isPerHost: true,
+    }),
   };
 }

@@ -42,7 +42,7 @@ export interface VmNic {
   readonly hooked?: true;
   /** The NIC's libvirt network. `source` is then that network's bridge on the host where the VM was defined. */
   readonly network?: string;
-  /** Set if each host has a separate network of that name. */
+  /** Set if each host has a separate network or bridge of that name. */
   readonly isPerHost?: true;
   /** The MAC address from the definition, or else one derived from the VM's number. */
   readonly mac: string;

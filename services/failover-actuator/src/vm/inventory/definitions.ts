@@ -288,7 +288,9 @@ export function gatedVm(vm: string, { uuid, nics }: VmDefinition): GatedVm {
  * snapshot and networks.
  */
 export function relocatabilityOf({ disks, nics, obstacles }: VmDefinition) {
-  const hostNetworks = new Set(nics.flatMap(({ network, isPerHost }) => (isPerHost && network) ?? []));
+  const hostNetworks = new Set(
+    nics.flatMap(({ network, source, isPerHost }) => (isPerHost ? (network ?? source) : [])),
+  );
   return {
     storage: disks.some(isHostLocalDisk) ? ("local" as const) : ("shared" as const),
     gated: obstacles.length === 0,
