@@ -82,7 +82,7 @@ export function guestObstacle({ vms }: VmsView, host: NodeId): Wait | null {
 }
 
 /** A paused VM counts, because a backup that has paused it would not survive the reboot. */
-export function interrupted({ leaving }: VmsView): VmsView["leaving"] {
+export function interrupted({ leaving }: Pick<VmsView, "leaving">): VmsView["leaving"] {
   return leaving.filter(({ how }) => how === "restart" || how === "stop" || how === "paused");
 }
 

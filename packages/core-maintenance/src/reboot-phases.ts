@@ -116,13 +116,15 @@ function notEmpty(situation: Situation): Verdict | null {
     moveInProgress(vms, phaseMs) ??
     (backup === undefined ? null : waitFor(backup.why, "work")) ??
     notReady(situation, vms) ??
-    (left === undefined ? notUp(vms) : notLeft(left, node))
+    (left === undefined ? notUp(vms) : notLeft(left, node, vms))
   );
 }
 
-function notLeft({ vm, disksTo: hosts }: LeavingVm, node: NodeId): Verdict {
-  const wait = waitFor(`${vm} has not left node ${node} yet.`);
-  return hosts === undefined ? wait : { ...wait, action: { kind: "move-disks", vm, hosts } };
+function notLeft({ vm, disksTo: hosts }: LeavingVm, node: NodeId, { vms }: VmsView): Verdict {
+  const text = `${vm} has not left node ${node} yet.`;
+  if (hosts === undefined) return waitFor(text);
+  const isBackedUp = vms.some((each) => each.vm === vm && each.isBackedUp);
+  return { ...waitFor(text, isBackedUp ? "work" : "usual"), action: { kind: "move-disks", vm, hosts } };
 }
 
 function moveInProgress({ vms }: VmsView, phaseMs: number): Verdict | null {
@@ -198,10 +200,13 @@ function notBack(run: RebootRun, { returning, vms }: VmsView): Verdict | null {
   const excused = new Set([...interrupts, ...leftAway]);
   for (const { vm, node, state, mayStayAway, isBackedUp } of vms) {
     if (!step.vms.includes(vm) || excused.has(vm) || state !== "up") continue;
-    const otherwise = { ...run, leftAway: [...leftAway, vm] };
-    if (run.withDisks?.includes(vm) === true && node !== step.node) {
-      const wait = waitFor(`${vm} is being moved back with its disks.`, isBackedUp ? "work" : "usual");
-      return { ...wait, action: { kind: "move-disks", vm, hosts: [step.node] }, otherwise };
+    if (run.withDisks?.includes(vm) === true && node !== step.node && !mayStayAway) {
+      // It is not known here whether the host is to blame, so the run stops if the VM cannot return.
+      const wait = waitFor(
+        `${vm} has not been moved back with its disks yet.`,
+        isBackedUp ? "work" : "usual",
+      );
+      return { ...wait, action: { kind: "move-disks", vm, hosts: [step.node] } };
     }
     const stays = returning.stays.find((each) => each.vm === vm);
     if (stays === undefined || mayStayAway) continue;
@@ -210,7 +215,9 @@ function notBack(run: RebootRun, { returning, vms }: VmsView): Verdict | null {
       isBackedUp ? "work" : "usual",
     );
     // If the host has lost a bridge or a storage in its reboot, the next one would lose it too.
-    return stays.isRefusedByHost === true ? wait : { ...wait, otherwise };
+    return stays.isRefusedByHost === true
+      ? wait
+      : { ...wait, otherwise: { ...run, leftAway: [...leftAway, vm] } };
   }
   return null;
 }

@@ -74,23 +74,21 @@ export function planReboot(
       (each) => each !== null,
     )?.waits ?? views[0]?.copyProblems[0]?.message;
   if (refusal !== undefined) return { refusal };
+  const step = firstStep(unfinished?.step, earlier, pending[0]?.node);
+  // The last run has moved these away, and this one brings them back before it reaches their present host.
+  const returning = leavesLocal ? [] : (unfinished?.withDisks ?? []).filter((vm) => step?.vms.includes(vm));
   const hosts = chosen.map((host) => ({
     node: host.node,
     skipped: skipOf(host),
-    leaving: vms.get(host.node)?.leaving ?? [],
+    leaving: (vms.get(host.node)?.leaving ?? []).filter(
+      ({ vm }) => host.node === step?.node || !returning.includes(vm),
+    ),
   }));
-  const step = firstStep(unfinished?.step, earlier, pending[0]?.node);
   if (step === null) return { hosts, run: null };
-  const interrupts = views.flatMap(interrupted).map(({ vm }) => vm);
-  const withDisks = [
-    ...new Set([
-      ...views.flatMap(({ leaving }) =>
-        leaving.flatMap(({ vm, dataMib }) => (dataMib === undefined ? [] : vm)),
-      ),
-      // The last run has moved these away, and this one brings them back.
-      ...(leavesLocal ? [] : (unfinished?.withDisks?.filter((vm) => step.vms.includes(vm)) ?? [])),
-    ]),
-  ].filter((vm) => !interrupts.includes(vm));
+  const leaving = hosts.flatMap((host) => (host.skipped === null ? host.leaving : []));
+  const interrupts = interrupted({ leaving }).map(({ vm }) => vm);
+  const moved = leaving.flatMap(({ vm, dataMib }) => (dataMib === undefined ? [] : vm));
+  const withDisks = [...new Set([...moved, ...returning]).difference(new Set(interrupts))];
   const run: RebootRun = {
     ...request,
     boots: view.boots,

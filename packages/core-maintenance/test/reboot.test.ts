@@ -36,20 +36,27 @@ describe("a rolling reboot of a VM with local disks", () => {
     expect([world.finish(), world.rebooted]).toMatchObject([{ state: "stopped", why: mentioning("db") }, []]);
   });
 
-  it("leaves it away if it cannot return, and moves it on before that host's reboot", () => {
+  it("stops if it cannot return, because the next host could lose the same in its reboot", () => {
     const { world, vm } = withLocalVm();
     world.begin();
     vm.fitsOn = [1, 3];
-    expect([world.finish(), world.violations]).toMatchObject([{ state: "done", why: mentioning("db") }, []]);
+    expect([world.finish(), world.rebooted]).toMatchObject([
+      { state: "stopped", why: mentioning("db") },
+      [2],
+    ]);
   });
 
   it("brings it back when a run that has stopped is repeated", () => {
     const { world, vm } = withLocalVm();
-    world.begin({ nodes: [2], update: true });
+    world.begin({ update: true });
     world.faults.add("update");
     expect([world.finish()?.state, vm.node]).toEqual(["stopped", 1]);
     world.faults.clear();
-    world.begin({ nodes: [2], update: true });
+    // No host takes it while its own is still drained.
+    Object.assign(vm, { fitsOn: undefined });
+    world.begin({ update: true });
+    vm.fitsOn = [1, 2];
+    expect(world.runs.reboot?.interrupts).toEqual([]);
     expect([world.finish()?.state, vm.node]).toEqual(["done", 2]);
   });
 });
