@@ -107,8 +107,10 @@ export {
   firstRecord,
   freePort,
   planSecondCopy,
+  namesOwnPlace,
   refuseUnfitVm,
-  secondHost,
+  refuseVmInTransit,
+  secondPlace,
   sourceCopy,
   type SwitchPlan,
   withSecondCopy,
@@ -245,5 +247,6 @@ export {
   diskMoveRequest,
   pathsToAsk,
   planDiskMove,
+  refuseHostsWithoutDiskMoves,
   refuseLackingTarget,
 } from "./commands/move-disks.ts";

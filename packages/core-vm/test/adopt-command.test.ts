@@ -223,7 +223,7 @@ describe("vm adopt --replicate", () => {
     ]);
   });
 
-  it("continues with the host's managed VMs, but not with one that has left it", () => {
+  it("continues with the managed VMs whose disks are on the host, or have last left it", () => {
     const [here, left] = [record({ storage: "local" }), record({ vm: "b", storage: "local" })];
     const moved = { ...left, placement: { term: 9, number: 9 } };
     const source = { ...host(1), records: [here, left] };
@@ -232,6 +232,8 @@ describe("vm adopt --replicate", () => {
     expect(plan([], { ...known, ...lacking([]) })).toMatchObject([
       { vm: "a", kind: "done", replication: { kind: "replicate" } },
     ]);
+    const records = [here, left, { ...moved, disksLeft: [{ node: 1, to: moved.placement }] }];
+    expect(plan([], { ...known, records, ...lacking([]) })).toMatchObject([{ vm: "a" }, { vm: "b" }]);
   });
 });
 

@@ -134,6 +134,18 @@ describe("vm replicate of a VM that needs a new process", () => {
     });
   });
 
+  it("waits for some minutes until the host that the VM has left has deleted its images", async () => {
+    const busyFor = (ms: number) => {
+      const cluster: Cluster = moving(() => {
+        if (cluster.nowMs() < ms) throw new QuorateError("MACHINE_BUSY", "Not deleted.", "Wait.");
+        return LIVE;
+      });
+      return cluster.replicate();
+    };
+    await expect(busyFor(120_000)).resolves.toMatchObject({ json: { machines: [{ moved: true }] } });
+    await expect(busyFor(Infinity)).rejects.toThrow("Not deleted.");
+  });
+
   it("changes nothing in a dry run", async () => {
     const cluster = moving();
     const { json } = await cluster.replicate(["web"], { dryRun: true });

@@ -24,12 +24,14 @@ export type AdoptedReplication =
 
 const hasOwnDisks = (record: VmRecord) => record.storage === "local" || isReplicated(record);
 
-/** The managed VMs that `--all` takes too, so that a repeated command continues with them. */
+/** `--all` also takes the managed VMs whose disks are on the host or have last left it, so that it can be repeated. */
 export function managedWithOwnDisks({ source, managed, records }: AdoptionFacts): string[] {
-  return source.records
-    .filter((record) => managed.includes(record.vm) && hasOwnDisks(record))
-    .filter((record) => !records.some((each) => each.vm === record.vm && compareRecords(each, record) > 0))
-    .map(({ vm }) => vm);
+  const byVm = Map.groupBy(records, ({ vm }) => vm);
+  return source.records.flatMap((own) => {
+    const newest = byVm.get(own.vm)?.toSorted(compareRecords).at(-1) ?? own;
+    const isOfHost = compareRecords(newest, own) <= 0 || newest.disksLeft?.at(-1)?.node === source.node;
+    return managed.includes(own.vm) && hasOwnDisks(newest) && isOfHost ? own.vm : [];
+  });
 }
 
 /** Adds `replication` to the steps of the VMs with local disks. Throws QuorateError if the hosts cannot replicate. */
@@ -68,7 +70,7 @@ function replicationOf(
   const host = to === undefined ? "a second host" : `node ${to}`;
   const sentence =
     kind === "keep"
-      ? `Then it is live-migrated to ${host} with its disks, and a second copy replaces its images on node ${source.node}.`
+      ? `Then its disks and the space for them are checked. If nothing is in the way, it is live-migrated to ${host} with them, and a second copy replaces its images on node ${source.node}.`
       : kind === "take"
         ? `Then its disks are replicated to ${host}.`
         : domain === null && record !== undefined && isReplicated(record)

@@ -71,12 +71,7 @@ export function diskMoveRequest(
       "only a running VM can take its disks along",
       `Start it first: quorate vm start ${name}`,
     );
-  // A master with 1.1.0 would start the VM from the images that it has left.
-  const older = nodes.find((node) => !hasSafeDefaults(reports[node]));
-  if (older !== undefined) {
-    const why = `node ${older} has not reported that it runs a version which can move disks`;
-    throw refusal(request, why, "Upgrade that host, or bring it back. See: quorate status -v");
-  }
+  refuseHostsWithoutDiskMoves({ nodes, reports }, vm);
   if (record.move === "restart") {
     const why = "its policy allows no live migration, and only that takes disks along";
     throw refusal(request, why, `Allow it: quorate vm policy ${name} --move live`);
@@ -85,6 +80,20 @@ export function diskMoveRequest(
   if (moving !== undefined) throw beingMoved(vm, moving.to);
   refuseUndeletedFiles(reports[to], vm);
   return { vm, from, to, ...withDisks };
+}
+
+/** A master with 1.1.0 would start the VM from the images that it has left. */
+export function refuseHostsWithoutDiskMoves(
+  { nodes, reports }: { nodes: readonly NodeId[]; reports: Readonly<Record<NodeId, VmReport>> },
+  vm: VmId,
+): void {
+  const older = nodes.find((node) => !hasSafeDefaults(reports[node]));
+  if (older === undefined) return;
+  throw new QuorateError(
+    "MIGRATION_REFUSED",
+    `${vm} cannot take its disks along: node ${older} has not reported that it runs a version which can move disks.`,
+    "Upgrade that host, or bring it back. See: quorate status -v",
+  );
 }
 
 export function refuseUndeletedFiles(host: VmReport | undefined, vm: VmId): void {

@@ -1,10 +1,15 @@
 import type { VmRecord, VmReport } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
-import { refuseUnfitVm, secondHost } from "../../src/replication/commands/replicate.ts";
+import { refuseUnfitVm, refuseVmInTransit, secondPlace } from "../../src/replication/commands/replicate.ts";
 import { record } from "../support/master-bench.ts";
 
-const subject = (change: Partial<VmRecord>) => ({ vm: "a", node: 2, record: record(change) });
+const subject = (change: Partial<VmRecord>) => ({
+  vm: "a",
+  node: 2,
+  record: record(change),
+  directory: "/on-2",
+});
 const refusal = (code: string, hint: string) => expect.objectContaining({ code, hint: mentioning(hint) });
 const MOVED = { disksLeft: [3, 1].map((node) => ({ node, to: { term: 1, number: 4 - node } })) };
 
@@ -24,15 +29,25 @@ describe("vm replicate", () => {
 
   it("puts the copy on the host that the disks have last left, when it is repeated after its move", () => {
     const wanted = { to: 2, directory: "/on-2" };
-    expect(secondHost({}, subject(MOVED), wanted)).toEqual({ to: 1, directory: undefined });
-    expect(secondHost({}, subject(MOVED), { ...wanted, to: 3 })).toEqual({ to: 3, directory: "/on-2" });
-    expect(() => secondHost({}, subject({}), wanted)).toThrow(refusal("USAGE", "another host"));
+    for (const again of [wanted, { to: 2 }, { directory: "/on-2" }])
+      expect(secondPlace({}, subject(MOVED), again)).toEqual({ to: 1, directory: "/on-2" });
+    expect(secondPlace({}, subject(MOVED), { to: 3 })).toEqual({ to: 3, directory: undefined });
+    expect(() => secondPlace({}, subject({}), wanted)).toThrow(refusal("USAGE", "another host"));
   });
 
   it("waits until that host has deleted its images", () => {
     const former = { node: 1, records: [{ vm: "a", released: { disks: {} } }] } as unknown as VmReport;
-    expect(() => secondHost({ 1: former }, subject(MOVED), { to: 1 })).toThrow(
+    expect(() => secondPlace({ 1: former }, subject(MOVED), { to: 1 })).toThrow(
       refusal("MACHINE_BUSY", "again"),
     );
   });
+
+  it.each([{ state: "starting" }, { state: "migrating" }, { state: "running", migration: { to: 1 } }])(
+    "waits for an instance like %j, whose move it would cancel or whose cache mode it would miss",
+    (instance) => {
+      const owner = { copies: [{ vm: "a", ...instance }] } as unknown as VmReport;
+      expect(() => refuseVmInTransit(owner, "a")).toThrow(refusal("MACHINE_BUSY", "vm show a"));
+      expect(() => refuseVmInTransit(owner, "b")).not.toThrow();
+    },
+  );
 });

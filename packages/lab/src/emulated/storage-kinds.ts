@@ -105,7 +105,7 @@ export const CLOUD_IMAGE: BedStorage = {
   ...REPLICATED,
   name: "cloud",
   disk: { type: "file", source: "<source file='/var/lib/libvirt/images/on-cloud.qcow2'/>" },
-  image: { path: "/var/lib/libvirt/images/on-cloud*.qcow2", offset: 0 },
+  image: { path: '"$(ls /var/lib/libvirt/images/on-cloud*.qcow2)"', offset: 0 },
   backingFile: "/var/lib/libvirt/images/cloud.raw",
   diskBytes: 16 * 1024 ** 2,
 };

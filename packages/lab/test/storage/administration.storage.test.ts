@@ -58,7 +58,9 @@ virsh define /root/${vm.name}.xml; virsh start ${vm.name}`);
     print(await follow(bed, "adopt-replicated", (text) => text.replaceAll("web1", vm.name)));
     expect(await vm.untilWrites(second, Date.now())).toMatchObject({ run: 1 });
     expect(await second.run(`virsh dumpxml ${vm.name}`)).toMatch(/cache='none'[^]*\/dev\/quorate\//);
-    await first.run(`until quorate vm list | grep -q '^${vm.name} .* pauses  *yes$'; do sleep 1; done`);
+    await first.run(
+      `until quorate vm list | grep '^${vm.name} .* yes$' | grep -qv 'runs on'; do sleep 1; done`,
+    );
     await Promise.all(bed.hosts.map((host) => host.run("sync")));
     expect((await failOver(bed, [vm], POWER_CUT, print)).vms).toMatchObject([{ lost: [], late: [] }]);
     expect(await first.run(`virsh domblklist ${vm.name}`)).toContain("seed.iso");

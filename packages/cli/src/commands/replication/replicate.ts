@@ -10,7 +10,7 @@ import {
   type ReplicationPlan,
 } from "@quorate/contracts";
 import { BEGINS_LATER } from "@quorate/queries";
-import { issuer, retryTransient } from "@quorate/runtime";
+import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { moveTo } from "../vm/move.ts";
 import { nodeNamed } from "../vm/vms.ts";
@@ -20,6 +20,7 @@ import { type Dialogue, forEachVm, linesText } from "./dialogue.ts";
 import { type Followed, followCopies } from "./follow.ts";
 import { planLines } from "./plan-text.ts";
 import { restartVm } from "./restart.ts";
+import { whenSettled } from "./settled.ts";
 import { awaitSwitch } from "./switch.ts";
 
 export interface ReplicateOptions {
@@ -93,7 +94,7 @@ export async function beginReplication(
 ): Promise<Begun> {
   const { vm } = wanted;
   const restart = fallback === "restart";
-  const shown = await request(dialogue, wanted, true);
+  const shown = await whenSettled(dialogue, vm, () => request(dialogue, wanted, true));
   if (fallback === "refuse" && shown.switchObstacle !== undefined) throw notSwitchable(vm, shown);
   const lines = planLines(vm, shown, restart);
   const isDone = shown.action === "none" && !(restart && shown.needsSwitch);
@@ -130,13 +131,13 @@ async function order(dialogue: Dialogue, wanted: WantedReplication, shown: Repli
   progress((await moveTo(dialogue.bus, vm, shown.from, progress, { withDisks, isPlanShown: true })).text);
   const back = { vm, to: shown.to, directory: posix.dirname(shown.disks[0]?.copyPath ?? "") };
   // The host that the VM has left first deletes its images.
-  return await retryTransient(() => request(dialogue, back, false), ["MACHINE_BUSY"]).catch(
+  return await whenSettled(dialogue, vm, () => request(dialogue, back, false), { hasMoved: true }).catch(
     (thrown: unknown) => {
       const error = asFailure(thrown);
       throw new QuorateError(
         codeAfterChanges(error),
         `${vm} was moved to node ${shown.from} with its disks, but is not replicated yet. ${error.message}`,
-        `${error.hint} To continue: quorate vm replicate ${quotedForShell(vm)} --to ${shown.to}`,
+        `${error.hint} To continue: quorate vm replicate ${quotedForShell(vm)} --to ${shown.to} --directory ${quotedForShell(back.directory)}`,
       );
     },
   );

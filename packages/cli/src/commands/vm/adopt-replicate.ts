@@ -1,5 +1,5 @@
 /** The second half of `vm adopt --replicate`. */
-import { type NodeId, QuorateError } from "@quorate/contracts";
+import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import type { AdoptionStep } from "@quorate/core-vm";
 import type { Dialogue } from "../replication/dialogue.ts";
 import { followCopies } from "../replication/follow.ts";
@@ -14,7 +14,9 @@ export async function replicateAdopted(
   to: NodeId | undefined,
 ): Promise<{ replicated: { vm: string; node: NodeId; to: NodeId }[]; left: LeftVm[] }> {
   const left: LeftVm[] = [];
-  const leave = (vm: string, { message: why, hint }: QuorateError) => {
+  const leave = (vm: string, error: QuorateError) => {
+    const [why, again] = [error.message, `quorate vm replicate ${quotedForShell(vm)}`];
+    const hint = error.hint.includes(again) ? error.hint : `${error.hint} To try again: ${again}`;
     left.push({ vm, why, hint, managed: true });
     dialogue.print([why, `  what to do: ${hint}`]);
   };

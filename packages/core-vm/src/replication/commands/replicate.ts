@@ -44,21 +44,47 @@ export function refuseUnfitVm(
     );
 }
 
-/**
- * Returns where the second copy is to go, as far as that is settled. The command may be repeated after it has moved the VM
- * to the host that it names, and the copy then goes to the host that the disks have left.
- */
-export function secondHost(
+/** It is not known yet which process, or which host's disks, such a VM will have. */
+export function refuseVmInTransit(owner: VmReport | undefined, vm: VmId): void {
+  const instance = owner?.copies.find((each) => each.vm === vm);
+  if (instance === undefined) return;
+  if (instance.migration !== undefined || !["running", "paused", "ended"].includes(instance.state))
+    throw new QuorateError("MACHINE_BUSY", `${vm} is being started or moved.`, seeVm(vm));
+}
+
+interface WantedPlace {
+  readonly to?: NodeId | undefined;
+  readonly directory?: string | undefined;
+}
+
+interface DiskPlace {
+  readonly vm: VmId;
+  readonly node: NodeId;
+  readonly record: VmRecord;
+  /** Where the VM's own disks are. */
+  readonly directory: string;
+}
+
+/** A command that has moved the VM may be repeated, and its options then describe the place where the disks are already. */
+export function namesOwnPlace({ node, record, directory }: DiskPlace, wanted: WantedPlace): boolean {
+  const isThere = wanted.to === undefined ? wanted.directory === directory : wanted.to === node;
+  return isThere && record.disksLeft !== undefined;
+}
+
+/** Returns where a VM's first copy is to go. After such a move, that is the host which the disks have left. */
+export function secondPlace(
   reports: Readonly<Record<NodeId, VmReport>>,
-  { vm, node, record }: { vm: VmId; node: NodeId; record: VmRecord },
-  wanted: { to?: NodeId | undefined; directory?: string | undefined },
-): { to: NodeId | undefined; directory: string | undefined } {
-  const isThere = wanted.to === node;
-  const to = isThere ? record.disksLeft?.at(-1)?.node : wanted.to;
-  if (isThere && to === undefined)
+  own: DiskPlace,
+  wanted: WantedPlace,
+): WantedPlace {
+  const { vm, node, record } = own;
+  const { to, directory } = namesOwnPlace(own, wanted)
+    ? { to: record.disksLeft?.at(-1)?.node, directory: own.directory }
+    : wanted;
+  if (to === node)
     throw new QuorateError("USAGE", `The disks of ${vm} are on node ${node}.`, "Name another host.");
   if (to !== undefined) refuseUndeletedFiles(reports[to], vm);
-  return { to, directory: isThere ? undefined : wanted.directory };
+  return { to, directory };
 }
 
 /** The administrator's own disks, whose data becomes that of the replication. */

@@ -8,7 +8,7 @@ import {
   type Replication,
   type ReplicationPlan,
 } from "@quorate/contracts";
-import { type ClusterHosts, sourceCopy } from "@quorate/core-vm";
+import { refuseHostsWithoutDiskMoves, sourceCopy, type VmsLoop } from "@quorate/core-vm";
 import type { Bus } from "@quorate/runtime";
 import { whyNotMovedWithDisks } from "../commands/move.ts";
 import { askAboutSwitch, measureDisks, replicableDisks } from "./local-disks.ts";
@@ -25,7 +25,7 @@ const REFUSALS: readonly string[] = ["MIGRATION_REFUSED", "UNSAFE"];
 /** Returns null if the VM needs no move. It changes nothing. Throws QuorateError. */
 export async function planMoveFirst(
   bus: Bus,
-  cluster: ClusterHosts,
+  cluster: VmsLoop["cluster"],
   subject: Subject,
   { to, directory }: { to?: NodeId | undefined; directory?: string | undefined },
 ): Promise<MoveFirst | null> {
@@ -41,6 +41,7 @@ export async function planMoveFirst(
     return clause === null ? null : `${vm} cannot be moved there: ${clause}.`;
   };
   try {
+    refuseHostsWithoutDiskMoves(cluster, vm);
     const there = await newCopy(bus, cluster, {
       vm,
       disks,

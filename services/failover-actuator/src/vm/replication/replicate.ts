@@ -13,11 +13,14 @@ import {
   type VmId,
 } from "@quorate/contracts";
 import {
+  copyOn,
   firstRecord,
   freePort,
   planSecondCopy,
+  namesOwnPlace,
   refuseUnfitVm,
-  secondHost,
+  refuseVmInTransit,
+  secondPlace,
   sourceCopy,
   type SwitchPlan,
   type VmsLoop,
@@ -29,7 +32,7 @@ import { refuseUnsupportedHosts } from "../upgrade/unsupported-hosts.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { askAboutSwitch, measureDisks, replicableDisks } from "./local-disks.ts";
 import { planMoveFirst } from "./move-first.ts";
-import { newCopy, randomId } from "./new-copy.ts";
+import { directoryOf, newCopy, randomId } from "./new-copy.ts";
 import type { ReplicatedDisks } from "./replicated-disks.ts";
 import { newSecret } from "./secrets.ts";
 import {
@@ -55,7 +58,8 @@ interface ReplicateRequest {
   readonly by?: Issuer | undefined;
 }
 
-export async function replicate(bus: Bus, deps: ReplicateDeps, request: ReplicateRequest) {
+export async function replicate(bus: Bus, deps: ReplicateDeps, given: ReplicateRequest) {
+  const request = { ...given, directory: given.directory && posix.resolve(given.directory) };
   const subject = await subjectOf(deps, request.vm);
   const { replication } = subject;
   const plan =
@@ -67,9 +71,13 @@ export async function replicate(bus: Bus, deps: ReplicateDeps, request: Replicat
 
 async function begin(bus: Bus, deps: ReplicateDeps, subject: Subject, request: ReplicateRequest) {
   refuseUnheardHosts(deps);
-  refuseUnfitVm(subject, deps.vmLoop.cluster.policy.rules);
-  const wanted = { ...request, ...secondHost(deps.vmLoop.cluster.reports, subject, request) };
-  const moved = request.isDryRun ? await planMoveFirst(bus, deps.vmLoop.cluster, subject, wanted) : null;
+  const { cluster } = deps.vmLoop;
+  refuseUnfitVm(subject, cluster.policy.rules);
+  refuseVmInTransit(cluster.reports[subject.node], subject.vm);
+  const paths = replicableDisks(subject, { isFlattened: true }).map(({ path }) => path);
+  const own = { ...subject, directory: directoryOf({ paths }) };
+  const wanted = { ...request, ...secondPlace(cluster.reports, own, request) };
+  const moved = request.isDryRun ? await planMoveFirst(bus, cluster, subject, wanted) : null;
   if (moved === null) return await beginInPlace(bus, deps, subject, wanted);
   if ("refusal" in moved) {
     const { why, refusal } = moved;
@@ -120,8 +128,10 @@ async function moveCopy(
 ): Promise<ReplicationPlan> {
   refuseFurtherDisks(subject);
   const { cluster } = deps.vmLoop;
+  const own = { ...subject, directory: directoryOf(copyOn(record, subject.node) ?? { paths: [] }) };
+  const isRepeated = namesOwnPlace(own, { to, directory });
   const isInDirectory = (path: string) =>
-    directory === undefined || posix.dirname(path) === posix.resolve(directory);
+    directory === undefined || isRepeated || posix.dirname(path) === directory;
   const decided = planSecondCopy(cluster, subject, record, { to, isInDirectory });
   const { kept, switchPlan } = decided;
   if (decided.kind === "exists") return planOf(deps, "none", record, [kept, decided.second], switchPlan);
