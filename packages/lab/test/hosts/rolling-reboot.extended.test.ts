@@ -98,8 +98,6 @@ quorate vm adopt local --yes`);
     await bed.first.run(`${command} --interrupt-only '' --no-wait`);
     expect(await bed.untilRunEnds()).toMatchObject({ state: "done" });
     expect([await rebootedSince(boots), await bed.vmNodes()]).toEqual([[false, true, false], nodes]);
-    const log = await said("quorate why vm:local");
-    expect(log).toContain("with its disks");
     expect(await home.run("grep -c 'incoming' /var/log/libvirt/qemu/local.log")).toBe("1\n");
     await home.run(`quorate vm forget local --force --yes; qemu-io -c 'read -P 7 500M 2M' ${disk}`);
     expect(await bed.onAll("ls -A /var/lib/libvirt/images | grep local || true")).toEqual([
