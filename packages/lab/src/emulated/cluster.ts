@@ -12,6 +12,8 @@ import { type StorageBed, storageAddressOf } from "./storage-bed.ts";
 /** Like all durations in the configuration, this is in the test bed's slow time. */
 export const TOKEN_MS = 3000;
 export const RELOCATE_AFTER_MS = 3000;
+/** An emulated host that encrypts a resync as fast as it can has no CPU time left to renew its lease. */
+const RESYNC_MIB_PER_S = 1;
 /** Each query takes CPU time from the host that answers it. */
 const POLL_MS = 2000;
 
@@ -37,7 +39,7 @@ function configuration(hosts: readonly EmulatedHost[], hasTwoRings: boolean): st
 cluster_ip {\naddress: ${VIP}\nCloudIpDev: vmbr0\nCloudMask: 24\n}
 ihttpd {\ncount: 1\nport0: ${SERVICE_PORT}\n}
 managed_service {\ncommand: exec perl ${SERVICE_FILE}\n}
-machines {\nvcpu_percent: 5000\nshutdown_grace: 1000\nrelocate_after: ${RELOCATE_AFTER_MS}\n}
+machines {\nvcpu_percent: 5000\nshutdown_grace: 1000\nrelocate_after: ${RELOCATE_AFTER_MS}\nresync_bandwidth: ${RESYNC_MIB_PER_S}\n}
 nodelist {\n${nodes.join("")}}\n`;
 }
 

@@ -1,7 +1,7 @@
 /** What administrators do with shared storage, on one cluster of hosts with Debian's own kernel. Each test can run alone. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { WRITER_DISK_BYTES } from "../../src/emulated/block-writer.ts";
-import { recentLogs, startCluster, untilWhole } from "../../src/emulated/cluster.ts";
+import { RELOCATE_AFTER_MS, recentLogs, startCluster, untilWhole } from "../../src/emulated/cluster.ts";
 import { moveIntoContainer, moveOutOfContainer } from "../../src/emulated/container.ts";
 import { failOver } from "../../src/emulated/failover.ts";
 import { CLUSTER_CUT, HANG, POWER_CUT } from "../../src/emulated/faults.ts";
@@ -55,7 +55,10 @@ head -c 64K /dev/urandom > ${IMAGES}/seed.iso
 qemu-img create -f qcow2 -F raw -b ${CLOUD_IMAGE.backingFile} ${IMAGES}/${vm.name}.qcow2
 virsh define /root/${vm.name}.xml; virsh start ${vm.name}`);
     await vm.untilWrites(first, 0);
+    // The work may still cost the emulated host its lease for some seconds.
+    await first.run("quorate config set relocate_after=60s");
     print(await follow(bed, "adopt-replicated", (text) => text.replaceAll("web1", vm.name)));
+    await first.run(`quorate config set relocate_after=${RELOCATE_AFTER_MS}ms`);
     expect(await vm.untilWrites(second, Date.now())).toMatchObject({ run: 1 });
     expect(await second.run(`virsh dumpxml ${vm.name}`)).toMatch(/cache='none'[^]*\/dev\/quorate\//);
     await first.run(
