@@ -178,7 +178,7 @@ export function resultText(
   const name = quotedForShell(vm);
   if (awaitsRestart)
     return `The replication of ${vm} ${BEGINS_LATER}. It cannot fail over before that. To restart it now: quorate vm replicate ${name} --restart`;
-  const back = moved ? ` It runs on node ${from}. To move it back: quorate vm move ${name} ${to}` : "";
+  const back = moved ? ` It was moved to node ${from}. To move it back: quorate vm move ${name} ${to}` : "";
   return hasWaited
     ? `${vm} is replicated: its copies on node ${from} and node ${to} are current.${back}`
     : `${vm} can fail over while its copies on node ${from} and node ${to} are both current. To check that: quorate vm show ${name}`;

@@ -125,7 +125,7 @@ function skippedEntry({ vm, why, hint, domain }: AdoptionStep & { kind: "stay" }
  * Defines the VM and returns the notes on its definition. Does nothing if an interrupted adoption has defined it
  * already.
  */
-async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind }: AdoptionStep): Promise<string> {
+async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind, replication }: AdoptionStep): Promise<string> {
   if (domain === null) return "";
   const isRunning = kind !== "take";
   const wanted = isRunning ? null : ("stopped" as const);
@@ -134,7 +134,9 @@ async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind }: Adoption
   const body = { xml: domain.xml, prio: null, wanted, ...how, by: issuer() };
   const answer = await bus.request("failover-actuator", "machine-define", nodeId, body, DEFINE_LIMIT_MS);
   // A running VM needs no "pending" note, because the command waits for the confirmation.
-  return (isRunning ? "" : pendingText(answer.recorded)) + notesText(answer);
+  const pending = isRunning ? "" : pendingText(answer.recorded);
+  // The command goes on to remove what keeps a local disk from failing over.
+  return pending + notesText(replication?.kind === "replicate" ? { ...answer, obstacles: [] } : answer);
 }
 
 /** Waits until the master has confirmed a running VM, and live-migrates it if that is planned. Returns the VM's host. */
