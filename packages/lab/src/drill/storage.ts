@@ -14,6 +14,9 @@ import { JOURNAL_ARGUMENTS, phasesOf } from "./phases.ts";
 import type { DrillResult } from "./result.ts";
 import { phasesText, resultText } from "./summary.ts";
 
+/** A replicated disk is copied slowly here, so it has room for only a few boots of its guest. */
+const ONE_FAILOVER_BYTES = 16 * 1024 ** 2;
+
 /** An emulated host has no time for more frequent probes. */
 const PROBES = { intervalMs: 250, httpIntervalMs: 1000, holdMs: 1000 };
 
@@ -30,7 +33,12 @@ export async function runStorageDrill(
     );
     await startCluster(bed, detail);
     print("The cluster is up. Setting up the storage and a VM …");
-    const vms = await startWriters(bed, [storage], { hasAppArmor: true }, print);
+    const vms = await startWriters(
+      bed,
+      [{ ...storage, diskBytes: ONE_FAILOVER_BYTES }],
+      { hasAppArmor: true },
+      print,
+    );
     const before = await untilWhole(bed);
     await using observer = await Observer.start(bed.network, PROBES);
     const window = observer.observe();
