@@ -50,6 +50,7 @@ describe("virtual machines in the simulated world", () => {
     ["machines-blip", 3],
     ["machines-blip", 5],
     ["machines-late-port", 3],
+    ["machines-nowhere-else", 3],
     ["machines-lost-host", 3],
   ])(
     "%s with %d nodes: VMs wait for a lost host as long as relocate_after says",

@@ -6,6 +6,7 @@ import { formerHostOrder } from "./disk-moves.ts";
 import { recordToOrder } from "./start-blockers/records.ts";
 import { hasArrived, instanceAt, isSameInstance, isSpent, newestRecord, recordAt } from "./queries.ts";
 import { entryNamed } from "./readiness.ts";
+import { awaitsRecognition } from "./recognise.ts";
 import { isShutdownHeld } from "./start-order.ts";
 import type { RelocatorContext, VmEntry } from "./state.ts";
 import { isMarkCommitted } from "./unprotected-marks.ts";
@@ -36,6 +37,7 @@ function orderFor(context: RelocatorContext, node: NodeId, vm: VmId): VmOrder | 
     const { target, disks } = state.migration;
     return { kind: "incoming", vm, placement: target, from: state.owner, record, ...(disks && { disks }) };
   }
+  if (awaitsRecognition(context, entry, node)) return null;
   const { owner } = state;
   const instance = instanceAt(context, node, vm);
   // The VM is forgotten or stopped, so an instance that was started under its name outside Quorate is left alone,

@@ -417,6 +417,7 @@ function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): v
   endOrderWait(entry);
   masterState.counter += 1;
   entry.placement = { term: masterState.term, number: masterState.counter };
+  delete entry.mayBeRecognised;
   entry.moveBroken = false;
   entry.refusedBy = [];
   entry.wasStopped = false;

@@ -34,10 +34,17 @@ export function recognise(context: RelocatorContext): void {
   const { masterState } = context;
   for (const vm of knownVms(context)) {
     dropPredecessor(context, vm);
-    if (masterState.table[vm] !== undefined) continue;
+    const before = masterState.table[vm];
+    if (before !== undefined && !context.nodes.some((node) => awaitsRecognition(context, before, node)))
+      continue;
     const found = findOwner(context, vm);
     if (found === null) continue;
+    if (before !== undefined && found.owner === null) {
+      before.mayBeRecognised = false;
+      continue;
+    }
     const entry = entryOf(vm, found.owner, found.placement);
+    if (found.owner === null && mayReturnWithInstance(context, vm)) entry.mayBeRecognised = true;
     masterState.table[vm] = entry;
     const where = found.owner === null ? "has no host" : `belongs to node ${found.owner}`;
     const message = `${vm} ${where}: ${found.why}.`;
@@ -48,6 +55,25 @@ export function recognise(context: RelocatorContext): void {
     });
     takeOverMove(context, entry);
   }
+}
+
+/**
+ * Whether this host is back with an instance of a VM that no other host has taken meanwhile. This master has decided
+ * nothing about that VM, so it looks for the owner again, as a master would that had only just been elected.
+ */
+export function awaitsRecognition(context: RelocatorContext, entry: VmEntry, node: NodeId): boolean {
+  return entry.mayBeRecognised === true && hasIntactInstance(context, node, entry.vm);
+}
+
+function mayReturnWithInstance(context: RelocatorContext, vm: VmId): boolean {
+  const holder = newestRecord(context, vm)?.node;
+  if (holder === undefined || answered(context, holder)) return false;
+  return !context.nodes.some((node) => hasIntactInstance(context, node, vm));
+}
+
+function hasIntactInstance(context: RelocatorContext, node: NodeId, vm: VmId): boolean {
+  const instance = instanceAt(context, node, vm);
+  return instance?.placement != null && isIntact(context, node, instance);
 }
 
 /** Removes a forgotten VM from the table once a running domain has been adopted under its name (ADR 116). */

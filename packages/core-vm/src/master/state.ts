@@ -106,6 +106,8 @@ export interface VmEntry {
   wasStopped?: boolean;
   /** The VM was forgotten or released as of the last pass. */
   isForgotten?: boolean;
+  /** It was entered without an owner while its last host was silent, and this master has not placed it since. */
+  mayBeRecognised?: boolean;
   givenAtUs: number;
   /** The owner must not start the VM before this time, on the master's clock. */
   notBeforeUs: number;

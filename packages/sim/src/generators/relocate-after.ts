@@ -89,6 +89,19 @@ const loss = lostHostCase(
   },
 );
 
+const nowhereElse = lostHostCase(
+  "machines-nowhere-else",
+  "A host is cut off for longer than relocate_after, while no other one can take its VMs. They keep their memory, also under a new master.",
+  (round) => {
+    const { host } = placeVms(round);
+    const tokens = WAIT_TOKENS + round.between(3, 6);
+    for (const node of round.ids.filter((each) => each !== host))
+      round.at(LOST_AT - 2, { kind: "storage-gone", node, forUs: round.us(31) });
+    round.isolate(LOST_AT, host, tokens);
+    round.expectStarts(LOST_AT, 39, 0);
+  },
+);
+
 const BOOT_GRACE_TOKENS = 18;
 
 const latePortRounds = inRounds({
@@ -178,6 +191,7 @@ const heirWithWait = narrowVms
 export const relocateAfter: readonly Generator[] = [
   blip,
   loss,
+  nowhereElse,
   latePort,
   staleClaim,
   overtaken,

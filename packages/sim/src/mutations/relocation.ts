@@ -54,6 +54,18 @@ export const STAYING = guards({
     breaks: "liveness",
     attempts: [seedsOf("machines-blip", 150)],
   },
+  "unplaced-vm-is-recognised-again": {
+    rule: "A VM that no other host could take keeps its memory when its host returns, also under a new master.",
+    edits: edit(RECOGNISE, "entry.mayBeRecognised = true;", "entry.mayBeRecognised = false;"),
+    breaks: "liveness",
+    attempts: [seedsOf("machines-nowhere-else", 20, { nodes: 3 })],
+  },
+  "recognised-only-until-placed": {
+    rule: "A master looks for a VM's owner again only if it has not placed that VM since.",
+    edits: edit("packages/core-vm/src/master/place.ts", "delete entry.mayBeRecognised;", ""),
+    breaks: "any",
+    attempts: [seedsOf("machines-lost-host", 40), seedsOf("machines-mixed", 40)],
+  },
   "readmission-is-blocked-first": {
     rule: "A returning host's VM is placed elsewhere only after the quorum-evaluator has agreed to keep that host out.",
     edits: edit("packages/core-vm/src/master/readmission-block.ts", "return waits;", "return false;"),
