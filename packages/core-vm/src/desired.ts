@@ -181,7 +181,9 @@ export function afterCreation(
   const unplaced = { ...settings, placement: FIRST_PLACEMENT, revision: 0, released: { to: null } };
   const start = stored ?? (before === undefined ? { node, record: unplaced } : undefined);
   const entry = afterCommand(start, before, { by, settings });
-  return { ...entry, node, createdBy: entry.serial, replaces: [...replaces], renamedFrom };
+  // The earlier VM of this name may have written to the disks of one that it replaced, which must therefore never resume.
+  const replaced = new Set([...(before?.replaces ?? []), ...replaces]);
+  return { ...entry, node, createdBy: entry.serial, replaces: [...replaced], renamedFrom };
 }
 
 /** Returns the fields of a record whose change justifies a commit. The placement is not among them. */

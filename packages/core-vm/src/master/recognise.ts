@@ -35,6 +35,8 @@ export function recognise(context: RelocatorContext): void {
   for (const vm of knownVms(context)) {
     dropPredecessor(context, vm);
     const before = masterState.table[vm];
+    // Once a forgotten VM has no owner, other VMs may write to its disks.
+    if (before?.isForgotten === true) delete before.mayBeRecognised;
     if (before !== undefined && !context.nodes.some((node) => awaitsRecognition(context, before, node)))
       continue;
     const found = findOwner(context, vm);
@@ -66,8 +68,8 @@ export function awaitsRecognition(context: RelocatorContext, entry: VmEntry, nod
 }
 
 function mayReturnWithInstance(context: RelocatorContext, vm: VmId): boolean {
-  const holder = newestRecord(context, vm)?.node;
-  if (holder === undefined || answered(context, holder)) return false;
+  const newest = newestRecord(context, vm);
+  if (newest === null || newest.record.wanted === "undefined" || answered(context, newest.node)) return false;
   return !context.nodes.some((node) => hasIntactInstance(context, node, vm));
 }
 
