@@ -200,7 +200,7 @@ function notBack(run: RebootRun, { returning, vms }: VmsView): Verdict | null {
   const excused = new Set([...interrupts, ...leftAway]);
   for (const { vm, node, state, mayStayAway, isBackedUp } of vms) {
     if (!step.vms.includes(vm) || excused.has(vm) || state !== "up") continue;
-    if (run.withDisks?.includes(vm) === true && node !== step.node && !mayStayAway) {
+    if (run.withDisks?.includes(vm) === true && node !== step.node) {
       // It is not known here whether the host is to blame, so the run stops if the VM cannot return.
       const wait = waitFor(
         `${vm} has not been moved back with its disks yet.`,

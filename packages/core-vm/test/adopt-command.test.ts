@@ -232,8 +232,9 @@ describe("vm adopt --replicate", () => {
     expect(plan([], { ...known, ...lacking([]) })).toMatchObject([
       { vm: "a", kind: "done", replication: { kind: "replicate" } },
     ]);
-    const records = [here, left, { ...moved, disksLeft: [{ node: 1, to: moved.placement }] }];
-    expect(plan([], { ...known, records, ...lacking([]) })).toMatchObject([{ vm: "a" }, { vm: "b" }]);
+    const records = [here, { ...moved, disksLeft: [{ node: 1, to: moved.placement }] }];
+    const later = { ...known, records, source: { ...source, records: [here] } };
+    expect(plan([], { ...later, ...lacking([]) })).toMatchObject([{ vm: "a" }, { vm: "b" }]);
   });
 });
 

@@ -27,10 +27,12 @@ const hasOwnDisks = (record: VmRecord) => record.storage === "local" || isReplic
 /** `--all` also takes the managed VMs whose disks are on the host or have last left it, so that it can be repeated. */
 export function managedWithOwnDisks({ source, managed, records }: AdoptionFacts): string[] {
   const byVm = Map.groupBy(records, ({ vm }) => vm);
-  return source.records.flatMap((own) => {
-    const newest = byVm.get(own.vm)?.toSorted(compareRecords).at(-1) ?? own;
-    const isOfHost = compareRecords(newest, own) <= 0 || newest.disksLeft?.at(-1)?.node === source.node;
-    return managed.includes(own.vm) && hasOwnDisks(newest) && isOfHost ? own.vm : [];
+  const own = new Map(source.records.map((record) => [record.vm, record]));
+  return managed.filter((vm) => {
+    const [newest, here] = [byVm.get(vm)?.toSorted(compareRecords).at(-1), own.get(vm)];
+    if (newest === undefined || !hasOwnDisks(newest)) return false;
+    const isHere = here !== undefined && compareRecords(newest, here) <= 0;
+    return isHere || newest.disksLeft?.at(-1)?.node === source.node;
   });
 }
 

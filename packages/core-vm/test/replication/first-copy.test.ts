@@ -2,7 +2,7 @@ import type { VmRecord, VmReport } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { refuseUnfitVm, refuseVmInTransit, secondPlace } from "../../src/replication/commands/replicate.ts";
-import { record } from "../support/master-bench.ts";
+import { emptyReport, record } from "../support/master-bench.ts";
 
 const subject = (change: Partial<VmRecord>) => ({
   vm: "a",
@@ -28,9 +28,9 @@ describe("vm replicate", () => {
   });
 
   it("puts the copy on the host that the disks have last left, when it is repeated after its move", () => {
-    const wanted = { to: 2, directory: "/on-2" };
+    const [wanted, reports] = [{ to: 2, directory: "/on-2" }, { 1: emptyReport(1) }];
     for (const again of [wanted, { to: 2 }, { directory: "/on-2" }])
-      expect(secondPlace({}, subject(MOVED), again)).toEqual({ to: 1, directory: "/on-2" });
+      expect(secondPlace(reports, subject(MOVED), again)).toEqual({ to: 1, directory: "/on-2" });
     expect(secondPlace({}, subject(MOVED), { to: 3 })).toEqual({ to: 3, directory: undefined });
     expect(() => secondPlace({}, subject({}), wanted)).toThrow(refusal("USAGE", "another host"));
   });

@@ -78,9 +78,9 @@ export function secondPlace(
   wanted: WantedPlace,
 ): WantedPlace {
   const { vm, node, record } = own;
-  const { to, directory } = namesOwnPlace(own, wanted)
-    ? { to: record.disksLeft?.at(-1)?.node, directory: own.directory }
-    : wanted;
+  const left = record.disksLeft?.at(-1)?.node;
+  const isRepeated = namesOwnPlace(own, wanted) && left !== undefined && left in reports;
+  const { to, directory } = isRepeated ? { to: left, directory: own.directory } : wanted;
   if (to === node)
     throw new QuorateError("USAGE", `The disks of ${vm} are on node ${node}.`, "Name another host.");
   if (to !== undefined) refuseUndeletedFiles(reports[to], vm);

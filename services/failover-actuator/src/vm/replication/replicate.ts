@@ -129,7 +129,8 @@ async function moveCopy(
   refuseFurtherDisks(subject);
   const { cluster } = deps.vmLoop;
   const own = { ...subject, directory: directoryOf(copyOn(record, subject.node) ?? { paths: [] }) };
-  const isRepeated = namesOwnPlace(own, { to, directory });
+  const left = subject.record.disksLeft?.at(-1)?.node;
+  const isRepeated = namesOwnPlace(own, { to, directory }) && record.copies.some(({ node }) => node === left);
   const isInDirectory = (path: string) =>
     directory === undefined || isRepeated || posix.dirname(path) === directory;
   const decided = planSecondCopy(cluster, subject, record, { to, isInDirectory });
