@@ -48,7 +48,7 @@ describe.runIf(process.arch === "x64")("on hosts with their own kernel", () => {
 
   it("one command takes a running VM on a cloud image to a failover without a lost write", async () => {
     const [first, second] = bed.hosts;
-    const vm = new WriterVm(bed, CLOUD_IMAGE, { hasAppArmor: true });
+    const vm = new WriterVm(bed, CLOUD_IMAGE, { hasAppArmor: false });
     const medium = `<disk type='file' device='cdrom'><source file='${IMAGES}/seed.iso'/><target dev='hda'/></disk>`;
     await first.run(`sed -i "s|'raw' cache='none'|'qcow2'|; s|</devices>|${medium}&|" ${await vm.install(first)}
 head -c 64K /dev/urandom > ${IMAGES}/seed.iso
