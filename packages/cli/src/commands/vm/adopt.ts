@@ -136,7 +136,8 @@ async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind, replicatio
   // A running VM needs no "pending" note, because the command waits for the confirmation.
   const pending = isRunning ? "" : pendingText(answer.recorded);
   // The command goes on to remove what keeps a local disk from failing over.
-  return pending + notesText(replication?.kind === "replicate" ? { ...answer, obstacles: [] } : answer);
+  const solved = replication?.kind === "replicate" && { obstacles: [], replicable: false };
+  return pending + notesText({ ...answer, ...solved });
 }
 
 /** Waits until the master has confirmed a running VM, and live-migrates it if that is planned. Returns the VM's host. */
