@@ -2,15 +2,31 @@
 import {
   compareRecords,
   newestRecordOf,
+  type DiscoveredDomain,
   hostNetworksText,
   keptNetworksOf,
   type NodeId,
   QuorateError,
   quotedForShell,
+  type VmId,
   type VmRecord,
+  type VmRules,
 } from "@quorate/contracts";
 import { isReplicated } from "../master/disk-copies.ts";
-import type { AdoptionFacts, AdoptionStep } from "./adopt.ts";
+
+/** The parts of an adoption's facts and steps that matter here. */
+interface Facts {
+  readonly source: { readonly node: NodeId; readonly records: readonly VmRecord[] };
+  readonly managed: readonly VmId[];
+  readonly records: readonly VmRecord[];
+  readonly rules: readonly VmRules[] | undefined;
+}
+
+interface Step {
+  readonly vm: string;
+  readonly kind: "take" | "keep" | "move" | "done" | "stay";
+  readonly domain: DiscoveredDomain | null;
+}
 
 export interface ReplicationFacts {
   readonly to: NodeId | undefined;
@@ -25,7 +41,7 @@ export type AdoptedReplication =
 const hasOwnDisks = (record: VmRecord) => record.storage === "local" || isReplicated(record);
 
 /** `--all` also takes the managed VMs whose disks are on the host or have last left it, so that it can be repeated. */
-export function managedWithOwnDisks({ source, managed, records }: AdoptionFacts): string[] {
+export function managedWithOwnDisks({ source, managed, records }: Facts): string[] {
   const byVm = Map.groupBy(records, ({ vm }) => vm);
   const own = new Map(source.records.map((record) => [record.vm, record]));
   return managed.filter((vm) => {
@@ -37,20 +53,20 @@ export function managedWithOwnDisks({ source, managed, records }: AdoptionFacts)
 }
 
 /** Adds `replication` to the steps of the VMs with local disks. Throws QuorateError if the hosts cannot replicate. */
-export function withReplications(
-  facts: AdoptionFacts,
+export function withReplications<Planned extends Step>(
+  facts: Facts,
   wanted: ReplicationFacts,
-  steps: readonly AdoptionStep[],
-): AdoptionStep[] {
+  steps: readonly Planned[],
+): (Planned & { replication: AdoptedReplication | undefined })[] {
   const planned = steps.map((step) => ({ ...step, replication: replicationOf(facts, wanted, step) }));
   if (planned.some(({ replication }) => replication !== undefined)) refuseUnfitHosts(facts, wanted);
   return planned;
 }
 
 function replicationOf(
-  { source, records, rules }: AdoptionFacts,
+  { source, records, rules }: Facts,
   { to }: ReplicationFacts,
-  { vm, kind, domain }: AdoptionStep,
+  { vm, kind, domain }: Step,
 ): AdoptedReplication | undefined {
   const record = newestRecordOf(records.flatMap((each) => (each.vm === vm ? { record: each } : [])))?.record;
   const isLocal =
@@ -81,7 +97,7 @@ function replicationOf(
   return { kind: "replicate", sentence };
 }
 
-function refuseUnfitHosts({ source }: AdoptionFacts, { to, lacks }: ReplicationFacts): void {
+function refuseUnfitHosts({ source }: Facts, { to, lacks }: ReplicationFacts): void {
   if (to === source.node)
     throw new QuorateError("USAGE", `The VMs are on node ${to}.`, "Name another host with --to.");
   const others = [...lacks.keys()].filter((node) => node !== source.node && (to ?? node) === node);

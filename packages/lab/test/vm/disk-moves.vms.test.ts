@@ -30,6 +30,8 @@ const AnswerSchema = z.object({ run: z.string(), number: z.int() });
 
 let product: ProductLab;
 let firstRun: string;
+/** What an adoption with --replicate has said, and the unmanaged VMs after it. Lab hosts have no DRBD. */
+let withoutDrbd: string;
 
 describe.runIf(process.arch === "x64")("a move with disks", { timeout: 240_000 }, () => {
   beforeAll(async () => {
@@ -47,15 +49,17 @@ describe.runIf(process.arch === "x64")("a move with disks", { timeout: 240_000 }
       cat > /tmp/vm1.xml <<"END"\n${xml}\nEND`,
     );
     await vi.waitFor(() => product.shell(SOURCE, "virsh define /tmp/vm1.xml && virsh start vm1"), POLL);
-    // Lab hosts have no DRBD.
     const replicating = "quorate vm adopt vm1 --replicate --yes 2>&1; quorate vm discover";
-    const refusal = mentioning("apt-get install drbd-utils", "quorate vm adopt vm1 --replicate");
-    await vi.waitFor(async () => expect(await product.shell(SOURCE, replicating)).toEqual(refusal), POLL);
+    withoutDrbd = await vi.waitFor(() => product.shell(SOURCE, replicating), POLL);
     await vi.waitFor(() => succeeds(SOURCE, "vm", "adopt", "vm1", "--yes"), POLL);
     await vi.waitUntil(async () => (await line())?.state === "running", POLL);
     firstRun = (await answer()).run;
   }, 300_000);
   afterAll(() => product.down());
+
+  it("is not begun for a replication that the hosts lack the tools for, and neither is the adoption", () => {
+    expect(withoutDrbd).toEqual(mentioning("apt-get install drbd-utils", "quorate vm adopt vm1 --replicate"));
+  });
 
   it("is refused with a remedy, and neither that nor a dry run changes a file", async () => {
     const refusal = async (...options: string[]) => (await move(TARGET, ...options)).stderr;
