@@ -7,6 +7,9 @@ import type { Time } from "../world/timeline.ts";
 /** The fields that the simulated operator sets. */
 const FIELDS = ["wanted", "definition"] as const;
 
+/** A move with disks gives a definition other paths, and undoes no command by that. */
+const unmoved = (value: string | undefined) => value?.replaceAll(/ moved-\d+/g, "");
+
 type Command = {
   readonly vm: string;
   readonly serial: number;
@@ -118,9 +121,9 @@ export class CommandChecker {
     const { vm, serial, settings } = command;
     const later = this.commands.filter((each) => each.vm === vm && each.serial > serial && !each.isRefused);
     for (const field of FIELDS) {
-      const [set, found] = [settings[field], record[field]];
+      const [set, found] = [unmoved(settings[field]), unmoved(record[field])];
       if (found === "stopped" && [command, ...later].some((each) => each.mayBeStopped)) continue;
-      if (set === undefined || set === found || later.some((each) => each.settings[field] === found))
+      if (set === undefined || set === found || later.some((each) => unmoved(each.settings[field]) === found))
         continue;
       this.violate(
         "INV-9",
