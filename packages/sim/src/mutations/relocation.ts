@@ -63,8 +63,12 @@ export const STAYING = guards({
   "recognised-only-until-placed": {
     rule: "A master looks for a VM's owner again only if it has not placed that VM since.",
     edits: edit("packages/core-vm/src/master/place.ts", "delete entry.mayBeRecognised;", ""),
-    breaks: "any",
-    attempts: [seedsOf("machines-lost-host", 40), seedsOf("machines-mixed", 40)],
+    attempts: [seedsOf("return-cases", 4)],
+  },
+  "forgotten-vm-is-not-recognised-again": {
+    rule: "A forgotten VM without an owner is not given back to its host, because another VM may have its disks.",
+    edits: edit(RECOGNISE, "if (before?.isForgotten === true) delete before.mayBeRecognised;", ""),
+    attempts: [seedsOf("return-cases", 4)],
   },
   "readmission-is-blocked-first": {
     rule: "A returning host's VM is placed elsewhere only after the quorum-evaluator has agreed to keep that host out.",

@@ -12,6 +12,7 @@ export const CASE_FILES: Record<string, string> = {
   "order-cases": "packages/core-vm/test/support/order-cases.ts",
   "record-cases": "packages/core-vm/test/support/record-cases.ts",
   "refusal-cases": "packages/core-vm/test/support/refusal-cases.ts",
+  "return-cases": "packages/core-vm/test/support/return-cases.ts",
   "unmanaged-cases": "packages/core-vm/test/support/unmanaged-cases.ts",
   "tool-start-cases": "packages/core-vm/test/support/tool-start-cases.ts",
   "disk-move-cases": "packages/core-vm/test/support/disk-move-cases.ts",

@@ -53,7 +53,11 @@ export const UNPROTECTED = guards({
   },
   "records-before-disowning": {
     rule: "A master that has not read the records takes no VM from a silent host, which may have a mark for it.",
-    edits: edit(`${VM}/master/recognise.ts`, "!everybody && !isDesiredRead(context)", "false"),
+    edits: [
+      ...edit(`${VM}/master/recognise.ts`, "!everybody && !isDesiredRead(context)", "false"),
+      // This covers the guard, unless the VM is forgotten.
+      ...edit(`${VM}/master/recognise.ts`, "entry.mayBeRecognised = true;", "entry.mayBeRecognised = false;"),
+    ],
     attempts: CASES,
   },
   "sole-host-is-noted": {

@@ -113,7 +113,10 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
     return abortMove(context, entry, "its host is gone");
   }
   if (isFenced(context, migration.to)) return abortMove(context, entry, "the target host is gone");
-  if (isLeaving(context, migration.to) && !migration.cancelled) updateMigration(entry, { cancelled: true });
+  // Of two hosts, one may be out of the view without being fenced. It is not readmitted while it expects the VM.
+  const isTargetOut = !context.quorumStatus.members.includes(migration.to);
+  if ((isTargetOut || isLeaving(context, migration.to)) && !migration.cancelled)
+    updateMigration(entry, { cancelled: true });
   if (entry.state.migration.cancelled && hasSourceKeptVm(context, entry)) {
     entry.retryAtUs = context.nowUs;
     return abortMove(context, entry, isToStop ? "the VM is to be stopped" : whyCancelled(context, migration));
@@ -159,6 +162,7 @@ function completeMove(context: RelocatorContext, entry: MigratingEntry): void {
 
 function whyCancelled(context: RelocatorContext, { to, byOperator }: Migration): string {
   if (byOperator === true) return "an operator cancelled it";
+  if (!context.quorumStatus.members.includes(to)) return "the target host is gone";
   return isLeaving(context, to) ? "the target host is being stopped" : "it was cancelled";
 }
 
