@@ -125,7 +125,11 @@ function skippedEntry({ vm, why, hint, domain }: AdoptionStep & { kind: "stay" }
  * Defines the VM and returns the notes on its definition. Does nothing if an interrupted adoption has defined it
  * already.
  */
-async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind, replication }: AdoptionStep): Promise<string> {
+async function defineDomain(
+  bus: Bus,
+  nodeId: NodeId,
+  { domain, kind, replication }: AdoptionStep,
+): Promise<string> {
   if (domain === null) return "";
   const isRunning = kind !== "take";
   const wanted = isRunning ? null : ("stopped" as const);
