@@ -51,6 +51,7 @@ export * from "./vm/firmware.ts";
 export * from "./vm/health.ts";
 export * from "./vm/host-networks.ts";
 export * from "./vm/lease-grace.ts";
+export * from "./vm/stored-proofs.ts";
 export * from "./vm/leftovers.ts";
 export type { DiscoveredDomain } from "./vm/discovered-domain.ts";
 export { lackText } from "./vm/lack-text.ts";

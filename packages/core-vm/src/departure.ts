@@ -11,7 +11,7 @@ import type { VmFacts } from "./agent/facts.ts";
 import type { VmHostState } from "./agent/state.ts";
 import { indexOf } from "./cluster/vm-index.ts";
 import type { RelocatorState } from "./master/state.ts";
-import { isLeaving } from "./master/queries.ts";
+import { isLeaving, mayNeedProofs } from "./master/queries.ts";
 import { reliesOnWatchdog, samePlacement } from "./placement.ts";
 import { hasFailed, sortedValues } from "@quorate/core-step";
 
@@ -77,7 +77,10 @@ export function departureOf(host: VmHostState, relocator: RelocatorState, nowUs:
     return { left, waits, mayGo: false };
   }
   const busy = members.filter((node) => hasVms(relocator, node));
-  if (busy.length === 0) return { left, waits: null, mayGo: true };
+  // Only a master that this host has answered can store its departure, and a master that stops hands over first.
+  const mayBeMissed = staying.length > 0 && mayNeedProofs(indexOf(relocator.cluster));
+  if (busy.length === 0)
+    return { left, waits: null, mayGo: !mayBeMissed || nowUs >= leaving.sinceUs + config.tokenUs };
   if (leaving.stopsCluster === true)
     return { left, waits: `waits for the VMs of node ${busy.join(", node ")}`, mayGo: false };
   // Within a token, hosts that were stopped at the same moment have reported that too.

@@ -10,6 +10,7 @@ import type {
   QuorumMessage,
   ReportMessage,
   StepRecorder,
+  StoredProofs,
   VmInventory,
   VmReport,
   VmAssignment,
@@ -34,7 +35,7 @@ import { mayAbridgeReport, ReportSender } from "./report-sender.ts";
 import { hostConfigOf, relocatorConfigOf, type VmsSettings } from "./settings.ts";
 import { createRelocatorState, type Fence, type RelocatorState } from "./master/state.ts";
 import type { StoredRecord } from "./cluster/cluster-vms.ts";
-import { hostsRunningOn, possibleStrays, straysOf } from "./master/queries.ts";
+import { hostsRunningOn, possibleStrays, storedProofsOf, straysOf } from "./master/queries.ts";
 import { withRestarts } from "./master/restart-history.ts";
 import { withUnmanagedElsewhere } from "./master/unmanaged-disks.ts";
 
@@ -72,6 +73,8 @@ export interface VmsDeps extends Pick<LeaseLoopDeps, "nowUs" | "suspendedUs"> {
   switchOff(node: NodeId, isWanted: () => boolean, answer: (failure: string | null) => void): void;
   /** Tries once to commit the record. Absent where the shell supplies no cluster records. */
   commitGrace?(grace: LeaseGrace): void;
+  /** Like `commitGrace`. An optional commit is left out while the quorum needs the witness (ADR 51). */
+  commitProofs?(proofs: StoredProofs, isOptional: boolean): void;
   /** Logs reasons for operators. */
   notify(reasons: readonly ReceivedReason[]): void;
   /** Signals that the result of `withVms` has changed. */
@@ -301,7 +304,12 @@ export class VmsLoop {
     const result = this.#stepMaster(input, nowUs);
     const [before, after] = [this.#relocator.masterState, result.state.masterState];
     this.#relocator = result.state;
-    const [strays, runningOn] = [straysOf(this.#relocator), hostsRunningOn(this.#relocator)];
+    // A host with a stored proof gets no assignment yet. As a member that has not answered, it would hold up every start.
+    const strays = [
+      ...straysOf(this.#relocator),
+      ...Object.keys(storedProofsOf(this.#relocator)).map(Number),
+    ];
+    const runningOn = hostsRunningOn(this.#relocator);
     const isSame = strays.join() === this.#strays.join() && runningOn.join() === this.#runningOn.join();
     if (!isSame || !isSameJson(before?.readmissionBlocks, after?.readmissionBlocks)) {
       this.#strays = strays;
@@ -318,6 +326,7 @@ export class VmsLoop {
       else if (effect.kind === "power-off" || effect.kind === "power-status")
         this.#switchOff(effect.node, effect.attempt);
       else if (effect.kind === "commit-grace") this.#deps.commitGrace?.(effect.grace);
+      else if (effect.kind === "commit-proofs") this.#deps.commitProofs?.(effect.proofs, effect.isOptional);
       else this.#notifyRelocated(effect.term);
     }
     if (result.reasons.length > 0) this.#deps.notify(result.reasons);

@@ -1,6 +1,7 @@
 import { seriesLength } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { boundVms } from "../src/generators/bound.ts";
+import { storedProofs } from "../src/generators/stored-proofs.ts";
 import { diskMoves } from "../src/generators/disk-moves.ts";
 import { fullDiskCases } from "../src/generators/full-disks.ts";
 import { leaseGrace } from "../src/generators/lease-grace.ts";
@@ -41,7 +42,7 @@ describe("virtual machines in the simulated world", () => {
     },
   );
 
-  it.each(boundVms)("$name: $about", async ({ name }) => {
+  it.each([...boundVms, ...storedProofs])("$name: $about", async ({ name }) => {
     for (let seed = 1; seed <= SEEDS; seed += 1)
       expect((await runSeed({ seed, generator: name, nodes: 3 })).violations, `seed ${seed}`).toEqual([]);
   });

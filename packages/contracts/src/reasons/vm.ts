@@ -231,7 +231,7 @@ export const VM_DECISIONS = {
   HOST_OFF_CONFIRMED: {
     weight: "important",
     headline: 64,
-    rule: "When an operator confirms that a silent host is off, its VMs may be started elsewhere. That holds until the host is heard again or another node becomes master.",
+    rule: "When an operator confirms that a silent host is off, its VMs may be started elsewhere. That holds until the host is heard again.",
     otherwise:
       "If the host had still been a member, or had been heard, the confirmation would have been refused.",
   },
@@ -277,7 +277,7 @@ export const VM_DECISIONS = {
   HOST_OFF_PROVED: {
     weight: "important",
     headline: 64,
-    rule: "When the power device reports that a silent host is off, its VMs may be started elsewhere. That holds until the host is heard again or another node becomes master.",
+    rule: "When the power device reports that a silent host is off, its VMs may be started elsewhere. That holds until the host is heard again.",
     otherwise:
       "If the device had not answered, or had reported that the host was on, the VMs would have waited.",
   },
@@ -288,12 +288,16 @@ export const VM_DECISIONS = {
     otherwise:
       "If the device had answered, the VMs would have been started. Until it does, `quorate node confirm-off` helps.",
   },
+  HOST_STILL_OFF: {
+    weight: "important",
+    rule: "A proof that a host is off is stored in the cluster's records, and holds under later masters until that host is heard again.",
+    otherwise: "If the host had been heard since, its VMs would have waited for a new proof.",
+  },
   HOST_OFF_VOID: {
     weight: "important",
     headline: 64,
-    rule: "A host no longer counts as off when it is heard again, or when another node becomes master.",
-    otherwise:
-      "If the host had stayed silent, and the master had stayed the same, it would still count as off.",
+    rule: "A host no longer counts as off when it is heard again.",
+    otherwise: "If the host had stayed silent, it would still count as off.",
   },
   VM_NO_ROOM: {
     weight: "important",
@@ -329,7 +333,7 @@ export const VM_DECISIONS = {
   },
   VM_MOVE_WAITS: {
     weight: "notable",
-    rule: "A host takes part in a limited number of live migrations at a time. The other VMs keep running until it is their turn. A drain waits ten minutes before it repeats a migration that was cancelled or made no progress. A host whose disk is not writable cannot hand a VM over.",
+    rule: "A host takes part in a limited number of live migrations at a time. The other VMs keep running until it is their turn. A drain waits ten minutes before it repeats a migration that was cancelled or made no progress. A host whose disk is not writable cannot hand a VM over. A VM that Quorate cannot cut off is not moved while a silent host might run it too.",
     otherwise:
       "With a higher `live_moves_per_node` in the section `machines` the VM would have been moved earlier.",
   },

@@ -1,5 +1,13 @@
 /** What every host knows about the cluster's VMs: the hosts' reports, the replica and the cluster's records (ADR 71). */
-import type { DesiredVm, LeaseGrace, NodeId, VmId, VmRecord, VmReport } from "@quorate/contracts";
+import type {
+  DesiredVm,
+  LeaseGrace,
+  NodeId,
+  StoredProofs,
+  VmId,
+  VmRecord,
+  VmReport,
+} from "@quorate/contracts";
 
 /** A record and the host that stores it. */
 export interface StoredRecord {
@@ -23,6 +31,7 @@ export interface ClusterVms {
     readonly term: number;
     /** Absent if none has been committed, and null if this version cannot read it. */
     readonly grace?: LeaseGrace | null;
+    readonly proofs?: StoredProofs;
   };
 }
 

@@ -3,6 +3,7 @@ import {
   type DesiredVm,
   isSameJson,
   type LeaseGrace,
+  type StoredProofs,
   type VmId,
   type VmRecord,
   type VmReport,
@@ -54,20 +55,23 @@ export interface DesiredUpdate {
   readonly changed: readonly DesiredVm[];
   /** Set if that record is among them. It is null if it cannot be read. */
   readonly grace?: LeaseGrace | null | undefined;
+  /** Set if that record is among them. */
+  readonly proofs?: StoredProofs | undefined;
   readonly isComplete: boolean;
   readonly term: number;
 }
 
 export function withDesiredVms(
   cluster: ClusterVms,
-  { changed, grace: newGrace, isComplete, term }: DesiredUpdate,
+  { changed, grace: newGrace, proofs: newProofs, isComplete, term }: DesiredUpdate,
 ): ClusterVms {
-  const isEmpty = changed.length === 0 && newGrace === undefined;
+  const isEmpty = changed.length === 0 && newGrace === undefined && newProofs === undefined;
   if (!isComplete && isEmpty && cluster.desired?.term === term) return cluster;
   const grace = isComplete || newGrace !== undefined ? newGrace : cluster.desired?.grace;
+  const proofs = isComplete ? newProofs : (newProofs ?? cluster.desired?.proofs);
   const entries = Object.fromEntries(changed.map((each) => [each.record.vm, each]));
   const vms = isComplete ? entries : { ...cluster.desired?.vms, ...entries };
-  const desired = { vms, term, ...(grace !== undefined && { grace }) };
+  const desired = { vms, term, ...(grace !== undefined && { grace }), ...(proofs && { proofs }) };
   const next = { ...cluster, revision: cluster.revision + 1, desired };
   return isComplete ? next : carryIndex(cluster, next, { vms: Object.keys(entries) });
 }

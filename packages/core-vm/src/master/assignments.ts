@@ -11,13 +11,15 @@ import { repeatUs, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
 import { graceFieldFor } from "./lease-grace.ts";
 import { ordersByHost } from "./orders.ts";
-import { answered, instanceAt, isLeaving } from "./queries.ts";
+import { answered, instanceAt, isLeaving, storedProofsOf } from "./queries.ts";
 import type { RelocatorContext, SentAssignment, SentPlacement } from "./state.ts";
 import { markFieldFor } from "./unprotected-marks.ts";
 
 /** Sends the assignments that the pass has changed. */
 export function sendChangedAssignments(context: RelocatorContext): void {
   for (const [node, orders] of ordersByHost(context)) {
+    // A later master would take this host for empty.
+    if (storedProofsOf(context.state)[node] !== undefined) continue;
     const report = context.state.cluster.reports[node];
     // The first assignment has no orders unless the host has answered. Later ones do not wait for a new incarnation's
     // answer.

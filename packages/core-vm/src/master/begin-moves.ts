@@ -22,10 +22,25 @@ import { endDrainPause, isDrainPaused } from "./migration-cancel.ts";
 import { restartHint, unlikeHosts, whyUnlike } from "./migration-cpu.ts";
 import { markOf } from "./move-marks.ts";
 import { canReceive, goesLive, isMovable, isMovablePaused, targetOf } from "./move-targets.ts";
-import { candidateNodes, lacksDisk, lacksStorage, lacksWatchdog, planFor, planVmOf } from "./place.ts";
-import { instanceAt, isBackSoon, isHandingOver, isLeaving, managedVms } from "./queries.ts";
+import {
+  candidateNodes,
+  lacksDisk,
+  lacksStorage,
+  lacksWatchdog,
+  otherHolder,
+  planFor,
+  planVmOf,
+} from "./place.ts";
+import { instanceAt, isBackSoon, isFenced, isHandingOver, isLeaving, managedVms } from "./queries.ts";
 import { whyNotRestarted } from "./restart-check.ts";
-import { isIn, type MasterState, type OwnedEntry, type RelocatorContext, type VmEntry } from "./state.ts";
+import {
+  block,
+  isIn,
+  type MasterState,
+  type OwnedEntry,
+  type RelocatorContext,
+  type VmEntry,
+} from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { RETRY_MOST_US } from "./states/placed.ts";
 import { lacksReplicationLink, waitsForBridge } from "./unreachable.ts";
@@ -88,7 +103,10 @@ export function beginMoves(context: RelocatorContext): void {
     if (isLive && waitsForSlot(context, entry, entry.state.owner)) continue;
     const target = asked?.to ?? targetOf(context, entry, newest, isLive);
     if (target === null || target === entry.state.owner) continue;
-    if (!canReceive(context, entry, newest.record, target)) continue;
+    if (!canReceive(context, entry, newest.record, target)) {
+      noteMissingProof(context, entry, newest.record);
+      continue;
+    }
     if (!isWanted && waitsForBridge(context, entry, newest.record, isLive)) continue;
     // A marked move waits for a backup, which a VM that has lost its network or its disk must not.
     const isForced = asked === undefined && (lost !== null || hasNoDisk) && backupOf(context, entry) !== null;
@@ -129,6 +147,23 @@ function refuseWhileDisarmed(context: RelocatorContext, entry: VmEntry, newest: 
 function noteUnwritableSource({ state }: RelocatorContext, { vm, state: { owner } }: OwnedEntry): void {
   const message = `${vm} waits to be moved until the disk of node ${owner} is writable again. See there: quorate status`;
   state.blocked[vm] = { code: "VM_MOVE_WAITS", message, facts: { vm, node: owner } };
+}
+
+/** A host that is not fenced yet will answer or be fenced in a moment, so only the wait for a proof is shown. */
+function noteMissingProof(context: RelocatorContext, entry: OwnedEntry, record: VmRecord): void {
+  const node = otherHolder(context, entry.vm, record, entry.state.owner);
+  if (node === undefined || !isFenced(context, node)) return;
+  block(
+    context,
+    entry.vm,
+    "VM_MOVE_WAITS",
+    `${entry.vm} waits to be moved: ${missingProofText(node)}.`,
+    node,
+  );
+}
+
+function missingProofText(node: NodeId): string {
+  return `node ${node} is unreachable, and this master cannot rule out that it runs there too (if that host is off: quorate node confirm-off ${node})`;
 }
 
 /** `why` is a clause for the journal. The purpose of an optional move takes its place. */
@@ -266,9 +301,12 @@ export function whyNotMoved(
   // An operator may override the groups, so they are left out of this check.
   const reason = planFor(context, [vm], nodes, { ...policy, together: [], apart: [] }).left.get(entry.vm);
   if (reason !== undefined) return reason.message.replace(/\.$/, "");
-  return canReceive(context, entry, record, to)
-    ? null
-    : "another host has not reported yet whether it runs there";
+  if (canReceive(context, entry, record, to)) return null;
+  const holder = otherHolder(context, entry.vm, record, entry.state.owner);
+  if (holder === undefined) return "the master has not read the VM records from enough hosts yet";
+  return isFenced(context, holder)
+    ? missingProofText(holder)
+    : `node ${holder} has not reported yet whether it runs there`;
 }
 
 /**

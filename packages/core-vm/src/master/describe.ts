@@ -20,9 +20,10 @@ export function describeMaster(state: RelocatorState, nowUs: number, vms: VmSele
       why,
       ...(isCancelled && { isCancelled }),
     })),
-    offProofs: Object.entries(proofs).map(([node, { source, atUs }]) => ({
+    offProofs: Object.entries(proofs).map(([node, { source, atUs, isInherited }]) => ({
       node: Number(node),
       witness: source,
+      ...(isInherited && { isInherited }),
       agoMs: agoMs(atUs, nowUs),
     })),
     offAttempts: Object.entries(attempts)

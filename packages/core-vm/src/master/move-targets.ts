@@ -4,7 +4,8 @@ import { runsOnLocalDisk } from "../placement.ts";
 import type { PlanPolicy, PlanVm } from "../planner/planner.ts";
 import { notMigratableReason, whyNotMigratable } from "./migration-blockers.ts";
 import { forLiveMigration, withProcessors } from "./migration-cpu.ts";
-import { candidateNodes, isFreeBut, lacksStorage, lacksWatchdog, planFor, planVmOf } from "./place.ts";
+import { isDesiredRead } from "./start-blockers/records.ts";
+import { candidateNodes, lacksStorage, lacksWatchdog, otherHolder, planFor, planVmOf } from "./place.ts";
 import { instanceAt, isBackSoon, isFenced, isLeaving, isSameInstance, managedVms } from "./queries.ts";
 import type { OwnedEntry, RelocatorContext, VmEntry } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
@@ -88,7 +89,9 @@ export function canReceive(
   const candidate = candidateNodes(context).some(({ node }) => node === target);
   if (!candidate || entry.state.owner === null) return false;
   if (lacksStorage(context, target, record) || lacksWatchdog(context, target, record)) return false;
-  return isFreeBut(context, entry.vm, record, [entry.state.owner]);
+  // The records may have a proof that the target is off.
+  if (!isDesiredRead(context)) return false;
+  return otherHolder(context, entry.vm, record, entry.state.owner) === undefined;
 }
 
 export function isMovable(context: RelocatorContext, entry: OwnedEntry, record: VmRecord): boolean {

@@ -443,16 +443,16 @@ function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): v
 }
 
 /**
- * Whether every host outside `but` is known to hold no instance of the VM, or is fenced for it. The VM has an owner, which
+ * Returns a host other than `but` that may have an instance of the VM, and is not fenced for it. The VM has an owner, which
  * got it only after the lease grace of any earlier one, so no grace is awaited.
  */
-export function isFreeBut(
+export function otherHolder(
   context: RelocatorContext,
   vm: VmId,
   record: VmRecord,
-  but: readonly NodeId[],
-): boolean {
-  return context.nodes.every(
-    (node) => but.includes(node) || holdsNone(context, node, vm) || needsNoMoreProof(context, node, record),
+  but: NodeId,
+): NodeId | undefined {
+  return context.nodes.find(
+    (node) => node !== but && !holdsNone(context, node, vm) && !needsNoMoreProof(context, node, record),
   );
 }

@@ -5,8 +5,7 @@ import { ungatedHolders } from "./queries.ts";
 
 /**
  * Proofs that a host is off, for VMs that an expired lease alone does not fence (INV-3 beyond the gates). A proof
- * exists only in `MasterState`. The next master needs a new one, because the host may have been switched on again
- * unnoticed. A proof is void once the host returns or is heard at all. See ADR 18.
+ * is void once the host returns or is heard at all (ADR 18). stored-proofs.ts passes it on to later masters.
  */
 
 /** Returns why this host cannot be considered off, or null if no reason is known. */
@@ -39,10 +38,17 @@ export function confirmOff(
   context.recordReason("HOST_OFF_CONFIRMED", message, { node, term: masterState.term }, by);
 }
 
-/** Stores the proof that a fenced host is off. From now on it counts as fenced for VMs that are not gated, too. */
-export function prove(context: RelocatorContext, node: NodeId, source: OffProof["source"]): void {
+/** Notes that a host is off, so that it is fenced for ungated VMs too. Returns false, and notes nothing, before its fence. */
+export function prove(
+  context: RelocatorContext,
+  node: NodeId,
+  source: OffProof["source"],
+  origin: Pick<OffProof, "isInherited"> = {},
+): boolean {
   const fencedAtUs = fenceOf(context, node);
-  if (fencedAtUs !== null) context.masterState.proofs[node] = { source, atUs: context.nowUs, fencedAtUs };
+  if (fencedAtUs === null) return false;
+  context.masterState.proofs[node] = { source, atUs: context.nowUs, fencedAtUs, ...origin };
+  return true;
 }
 
 /** Drops proofs that have become void. It must run before any decision. */

@@ -4,6 +4,7 @@ import {
   type InstanceReport,
   type NodeId,
   type PlacementName,
+  type StoredProofs,
   type VmId,
   type VmRecord,
   type VmReport,
@@ -94,13 +95,14 @@ function isFencedByProof(context: RelocatorContext, node: NodeId, record: VmReco
 
 /**
  * Whether the host is fenced for the VM, or will be when the lease grace ends. A VM that is not gated needs proof that
- * the host is off or was reset, unless another is its sole host. A marked VM needs proof that the host is off.
+ * the host is off or was reset, unless another is its sole host or the host has departed without it. A marked VM needs proof that the host is off.
  */
 export function needsNoMoreProof(context: RelocatorContext, node: NodeId, record: VmRecord | null): boolean {
   if (!isFenced(context, node)) return false;
   if (record === null || context.masterState.proofs[node] !== undefined) return true;
   if (mayRunUnprotected(context, node, record.vm)) return false;
   if (isGated(record)) return true;
+  if (context.masterState.departed[node]?.includes(record.vm) === false) return true;
   if ((soleHostOf(context, record.vm) ?? node) !== node) return true;
   // A removed host matters only for the VMs whose newest record it holds.
   if (isRemoved(context, node) && newestRecord(context, record.vm)?.node !== node) return true;
@@ -209,6 +211,11 @@ export function ungatedHolders(known: VmIndex): NodeId[] {
   return ungated.map(({ node }) => node);
 }
 
+/** Whether the cluster has a VM that an expired lease does not fence. */
+export function mayNeedProofs({ newest }: VmIndex): boolean {
+  return newest.values().some(({ record }) => record.wanted !== "undefined" && !isFencedByLease(record));
+}
+
 /** Whether the host is neither on the node list nor in the view. */
 export function isRemoved({ state, quorumStatus }: RelocatorContext, node: NodeId): boolean {
   return !state.config.nodes.includes(node) && !quorumStatus.members.includes(node);
@@ -247,6 +254,14 @@ export function mayBeBooting(context: RelocatorContext, node: NodeId): boolean {
 export function bootGraceEndUs({ state: { config }, quorumStatus: { outage } }: RelocatorContext): number {
   const endUs = config.bootedAtUs + config.bootGraceUs;
   return outage !== undefined && outage.fromUs < endUs ? outage.untilUs + config.bootGraceUs : endUs;
+}
+
+const NO_PROOFS: StoredProofs = {};
+
+/** Returns the proofs in the cluster's records, once this master has read those. */
+export function storedProofsOf({ cluster: { desired }, masterState }: RelocatorState): StoredProofs {
+  const isRead = desired !== undefined && masterState !== null && desired.term >= masterState.term;
+  return isRead ? (desired.proofs ?? NO_PROOFS) : NO_PROOFS;
 }
 
 /**

@@ -13,6 +13,7 @@ import { WAITS_FOR_HOST } from "./relocate-after.ts";
 import { placeAll } from "./place.ts";
 import { askDevices, takeAttempt } from "./power-device.ts";
 import { confirmOff, reviewProofs } from "./power-off-proofs.ts";
+import { inheritProofs, reviseStoredProofs } from "./stored-proofs.ts";
 import { repeatAssignments, sendChangedAssignments } from "./assignments.ts";
 import { balance } from "./balance/automatic.ts";
 import { beginMoves } from "./begin-moves.ts";
@@ -107,6 +108,7 @@ function makePass(
   }
   noteLeaseEnds(context);
   reviewProofs(context);
+  inheritProofs(context);
   if (input.kind === "confirm-off") confirmOff(context, input);
   if (input.kind === "power-off") takeAttempt(context, input);
   recognise(context);
@@ -132,6 +134,7 @@ function makePass(
   orderShutdowns(context);
   if (keepsVmsUp) askDevices(context);
   reviseGrace(context);
+  reviseStoredProofs(context);
   sendChangedAssignments(context);
   markRelocated(context);
   dropBlocks(context);
@@ -199,6 +202,7 @@ function newMasterState(term: number, isFirstOfTerm: boolean, nowUs: number): Ma
     moves: {},
     refusals: {},
     proofs: {},
+    departed: {},
     leaseEnds: {},
     stoppingHosts: {},
     diskless: {},

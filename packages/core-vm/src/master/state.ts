@@ -12,6 +12,7 @@ import type {
   ReasonCode,
   ReportedRestarts,
   StorageFence,
+  StoredProofs,
   UnchangedAssignment,
   ViewName,
   VmId,
@@ -182,14 +183,16 @@ export interface SentAssignment {
 }
 
 /**
- * An operator's or a power device's assurance that a fenced host is off. It holds for this mastership, while the host
- * stays out of the view and is not heard.
+ * An operator's or a power device's assurance that a fenced host is off. It holds while the host stays out of the view
+ * and is not heard.
  */
 export interface OffProof {
   source: "operator" | "device";
   atUs: number;
   /** Identifies the removal. A host that came back and was removed again has a different fence time. */
   fencedAtUs: number;
+  /** An earlier master has stored it, and `atUs` is when this one read it. */
+  isInherited?: true;
 }
 
 /** The state of the requests to one host's power device. */
@@ -260,6 +263,10 @@ export interface MasterState {
   refusals: Record<VmId, { to: NodeId; why: string; isCancelled?: true }>;
   /** The hosts that are proven off, and so are fenced even for VMs that are not gated. */
   proofs: Record<NodeId, OffProof>;
+  /** The hosts whose departure an earlier master has stored, each with the VMs that may still run there. */
+  departed: Record<NodeId, readonly VmId[]>;
+  /** The last attempt to change the stored proofs. */
+  proofsCommit?: { readonly change: readonly [from: StoredProofs, to: StoredProofs]; readonly atUs: number };
   /** When the lease of each lost host with a lease grace has ended. `view` is null once the host has left the node list. */
   leaseEnds: Readonly<Record<NodeId, { readonly atUs: number; readonly view: ViewName | null }>>;
   /** The returning hosts whose VMs are about to be placed elsewhere. */
@@ -354,6 +361,8 @@ export type RelocatorEffect =
   | { kind: "power-status"; node: NodeId; attempt: number }
   /** Stores the record if the committed one has the epoch before it. It comes back with the `desired` input. */
   | { kind: "commit-grace"; grace: LeaseGrace }
+  /** Stores the proofs, unless the committed ones have changed since this step. They come back with the `desired` input. */
+  | { kind: "commit-proofs"; proofs: StoredProofs; isOptional: boolean }
   /** The new master has ordered all relocations that it can, so the `relocated` marker may be written. */
   | { kind: "relocated"; term: number };
 

@@ -12,7 +12,7 @@ import {
 import type { VmIndex } from "../cluster/vm-index.ts";
 import { desiredOf } from "../desired.ts";
 import { runsHandedBack, samePlacement } from "../placement.ts";
-import type { RelocatorContext } from "./state.ts";
+import type { RelocatorContext, RelocatorState } from "./state.ts";
 
 /** Returns the node on which the VM may be running without a lease. */
 export function unprotectedOn({ known }: RelocatorContext, vm: VmId): NodeId | undefined {
@@ -57,11 +57,15 @@ export function markFieldFor(
   { state, quorumStatus }: RelocatorContext,
   node: NodeId,
 ): Pick<VmAssignment, "mayMark"> {
+  if (mayHavePreviousRelease(state)) return {};
   const { reports } = state.cluster;
-  if (state.config.nodes.some((each) => isPreviousRelease(reports[each]) || reports[each]?.goesBack === true))
-    return {};
   const isEnding = quorumStatus.members.some((each) => each !== node && reports[each]?.takesQuorum === true);
   return { mayMark: isEnding ? "all" : "bound" };
+}
+
+/** Whether a host runs 1.1.0, or is about to go back to it. */
+export function mayHavePreviousRelease({ config, cluster: { reports } }: RelocatorState): boolean {
+  return config.nodes.some((each) => isPreviousRelease(reports[each]) || reports[each]?.goesBack === true);
 }
 
 function entryOf({ state }: RelocatorContext, vm: VmId) {

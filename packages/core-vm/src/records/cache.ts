@@ -12,6 +12,8 @@ import {
   type RecordWrite,
   type Replication,
   ReplicationSchema,
+  type StoredProofs,
+  StoredProofsSchema,
   type VmId,
 } from "@quorate/contracts";
 import type { DesiredVms } from "../cluster/cluster-vms.ts";
@@ -30,6 +32,7 @@ const CATALOG_PREFIX = "snapshots/";
  */
 const DEFINITIONS_KEY = "vm-definitions";
 const GRACE_KEY = "lease-grace";
+const PROOFS_KEY = "host-proofs";
 const NO_VMS: DesiredVms = {};
 
 /** A new entry, with the text of its definition if the cluster's records do not have that yet. */
@@ -157,7 +160,7 @@ export class RecordsCache {
     const wasFollowing = this.#ref !== null;
     this.#ref = delta === null ? null : { ...delta.ref };
     if (!isComplete && changed.length === 0 && knownTerm === term) return null;
-    const { vms, replications, grace, unreadable } = parseEntries(changed);
+    const { vms, replications, grace, proofs, unreadable } = parseEntries(changed);
     const versions = changed.map(({ value: _value, ...entry }) => [entry.key, entry] as const);
     this.#entries = updated(isComplete ? new Map() : this.#entries, versions);
     this.#replications = updated(isComplete ? new Map() : this.#replications, replications);
@@ -167,7 +170,7 @@ export class RecordsCache {
     const before = this.desired;
     const isNews = ({ record, serial }: DesiredVm) => serial > (desiredOf(before, record.vm)?.serial ?? 0);
     const news = wasFollowing ? vms.filter(isNews) : [];
-    this.#loop.toMaster({ kind: "desired", changed: vms, grace, isComplete, term });
+    this.#loop.toMaster({ kind: "desired", changed: vms, grace, proofs, isComplete, term });
     return { news, unreadable };
   }
 
@@ -219,6 +222,11 @@ export class RecordsCache {
     if ((this.#loop.cluster.desired?.grace?.epoch ?? 0) !== grace.epoch - 1) return null;
     return { writes: [writeOf(this.#entries, GRACE_KEY, grace)], texts: [], isOptional: true };
   }
+
+  /** Call it in the step that has decided on `proofs`, so that the commit fails if the cached value has been replaced. */
+  proofsCommitOf(proofs: StoredProofs, isOptional: boolean): RecordsCommit {
+    return { writes: [writeOf(this.#entries, PROOFS_KEY, proofs)], texts: [], isOptional };
+  }
 }
 
 function parseEntries(entries: readonly RecordEntry[]) {
@@ -226,20 +234,23 @@ function parseEntries(entries: readonly RecordEntry[]) {
   const replications: [string, Replication | null][] = [];
   const unreadable: { key: string; error: unknown }[] = [];
   let grace: LeaseGrace | null | undefined;
+  let proofs: StoredProofs | undefined;
   for (const { key, value } of entries) {
     const id = key.startsWith(REPLICATION_PREFIX) ? key.slice(REPLICATION_PREFIX.length) : null;
     try {
       if (key.startsWith(VM_PREFIX)) vms.push(DesiredVmSchema.parse(JSON.parse(value)));
       else if (key === GRACE_KEY) grace = LeaseGraceSchema.parse(JSON.parse(value));
+      else if (key === PROOFS_KEY) proofs = StoredProofsSchema.parse(JSON.parse(value));
       else if (id !== null) replications.push([id, ReplicationSchema.parse(JSON.parse(value))]);
     } catch (error) {
       unreadable.push({ key, error });
       // A record that cannot be read must not be overwritten from its predecessor.
       if (id !== null) replications.push([id, null]);
       if (key === GRACE_KEY) grace = null;
+      if (key === PROOFS_KEY) proofs = {};
     }
   }
-  return { vms, replications, grace, unreadable };
+  return { vms, replications, grace, proofs, unreadable };
 }
 
 /** Returns a copy with the changes, where null deletes a key. Without changes it returns the same map. */

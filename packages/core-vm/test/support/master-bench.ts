@@ -6,6 +6,7 @@ import {
   type ReceivedReason,
   SAFE_DEFAULTS,
   VM_FEATURES,
+  type StoredProofs,
   type VmAssignment,
   type VmOrder,
   type VmRecord,
@@ -39,6 +40,7 @@ export class MasterBench {
   askedForStatus: { node: NodeId; attempt: number }[] = [];
   /** The attempts to commit a lease grace. */
   graces: LeaseGrace[] = [];
+  proofCommits: { proofs: StoredProofs; isOptional: boolean }[] = [];
   codes: string[] = [];
   recorded: ReceivedReason[] = [];
   hosts = new Map<NodeId, { copies: InstanceReport[]; records: VmRecord[]; change: Partial<VmReport> }>();
@@ -92,6 +94,8 @@ export class MasterBench {
       if (effect.kind === "power-status")
         this.askedForStatus.push({ node: effect.node, attempt: effect.attempt });
       if (effect.kind === "commit-grace") this.graces.push(effect.grace);
+      if (effect.kind === "commit-proofs")
+        this.proofCommits.push({ proofs: effect.proofs, isOptional: effect.isOptional });
       if (effect.kind === "statement") this.assignments.set(effect.assignment.to, effect.assignment);
     }
     if (!this.endsBatches || input.kind === "tick") return;

@@ -77,9 +77,10 @@ function unstoppedVms({ own, master }: VmKnowledge, lines: readonly VmLine[]) {
 }
 
 function powerOf(master: KnownVms | null): VmsStatus["power"] {
-  const proved = (master?.offProofs ?? []).map(({ node, witness: confirmedBy, agoMs }) => {
+  const proved = (master?.offProofs ?? []).map(({ node, witness: confirmedBy, agoMs, isInherited }) => {
     const whose = confirmedBy === "operator" ? "as an operator confirmed" : "as its power device reported";
-    return { node, text: `node ${node} is off, ${whose} ${Math.round(agoMs / 1000)} s ago` };
+    const when = isInherited === true ? "to an earlier master" : `${Math.round(agoMs / 1000)} s ago`;
+    return { node, text: `node ${node} is off, ${whose} ${when}` };
   });
   const asked = (master?.offAttempts ?? []).map(({ node, failures, why }) => {
     const so = why === null ? "" : `; it failed ${failures} times, the last time: ${why}`;

@@ -19,6 +19,7 @@ import { ringZero } from "./ring-zero.ts";
 import { slowSteps } from "./slow-steps.ts";
 import { stalls } from "./stalls.ts";
 import { storageGenerators } from "./storage.ts";
+import { storedProofs } from "./stored-proofs.ts";
 import { toolGenerators } from "./tools.ts";
 import { twoHosts } from "./two-hosts.ts";
 import { ungated } from "./ungated.ts";
@@ -44,6 +45,7 @@ export const GENERATORS: readonly Generator[] = [
   ...diskMoves,
   ...fullDisks,
   ...ungated,
+  ...storedProofs,
   ...adoption,
   ...boundVms,
   ...liveChanges,

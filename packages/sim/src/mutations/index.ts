@@ -25,6 +25,7 @@ import { REFUSAL_GUARDS } from "./refusals.ts";
 import { REPLICATION_GUARDS } from "./replication.ts";
 import { SLOW_STEP_GUARDS } from "./slow-steps.ts";
 import { STORAGE_GUARDS } from "./storage.ts";
+import { STORED_PROOF_GUARDS } from "./stored-proofs.ts";
 import { TOOL_START_GUARDS } from "./tool-starts.ts";
 import { TOOL_GUARDS } from "./tools.ts";
 import { TWO_HOSTS_GUARDS } from "./two-hosts.ts";
@@ -42,6 +43,7 @@ export const MUTATION_GROUPS = {
     ...ADOPTION_GUARDS,
     ...STAYING,
     ...UNPROTECTED,
+    ...STORED_PROOF_GUARDS,
     ...LEASE_GRACE_GUARDS,
     ...FENCE_STATE_GUARDS,
     ...MIGRATION_GUARDS,

@@ -8,6 +8,7 @@ type Cases = { CASES: Record<string, () => boolean> };
 export const CASE_FILES: Record<string, string> = {
   "adoption-cases": "packages/core-vm/test/support/adoption-cases.ts",
   "mark-cases": "packages/core-vm/test/support/mark-cases.ts",
+  "stored-proof-cases": "packages/core-vm/test/support/stored-proof-cases.ts",
   "message-cases": "packages/core-vm/test/support/message-cases.ts",
   "order-cases": "packages/core-vm/test/support/order-cases.ts",
   "record-cases": "packages/core-vm/test/support/record-cases.ts",

@@ -305,8 +305,8 @@ export const VM_GUARDS = guards({
       },
       {
         file: MIGRATING,
-        find: "const free = record !== null && isFreeBut(context, vm, record, [migration.to]);",
-        replace: "const free = record !== null && isFreeBut(context, vm, record, [migration.to, owner]);",
+        find: "otherHolder(context, vm, record, migration.to) === undefined",
+        replace: "(otherHolder(context, vm, record, migration.to) ?? owner) === owner",
       },
     ],
     attempts: [...RUNS, seedsOf("machines-mixed", 400)],
@@ -321,7 +321,6 @@ export const VM_GUARDS = guards({
       },
     ],
     attempts: [seedsOf("ungated-confirmed", 10)],
-    note: "A proof also ends with the mastership. That has no edit here, because the master's whole state is dropped then, which unit tests check.",
   },
   "what-was-started-counts": {
     rule: "An expired lease fences a VM only if the running instance is gated, whatever the VM's next definition is.",

@@ -1,4 +1,4 @@
-import type { LeaseGrace, NodeId, RecordsRef } from "@quorate/contracts";
+import type { LeaseGrace, NodeId, RecordsRef, StoredProofs } from "@quorate/contracts";
 import type { WriteOutcome } from "@quorate/core-config";
 import {
   CommandApplier,
@@ -99,6 +99,10 @@ export class RecordsClient {
   commitGrace(grace: LeaseGrace): void {
     const body = this.cache.graceCommitOf(grace);
     if (body !== null) this.commit(body, () => {});
+  }
+
+  commitProofs(proofs: StoredProofs, isOptional: boolean): void {
+    this.commit(this.cache.proofsCommitOf(proofs, isOptional), () => {});
   }
 
   private refresh(ended = () => {}): void {

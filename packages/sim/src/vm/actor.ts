@@ -189,6 +189,7 @@ export class VmActor {
       commitGrace: (grace) => {
         if (host.world.commitsGrace) this.records.commitGrace(grace);
       },
+      commitProofs: (proofs, isOptional) => this.records.commitProofs(proofs, isOptional),
       // The VM loop is simulated without power devices.
       switchOff: () => {},
       notify: (reasons) => actuator.logReasons(reasons),

@@ -1,4 +1,11 @@
-import type { LeaseGrace, ReceivedReason, StepArguments, NodeId, VmRecord } from "@quorate/contracts";
+import type {
+  LeaseGrace,
+  ReceivedReason,
+  StepArguments,
+  NodeId,
+  StoredProofs,
+  VmRecord,
+} from "@quorate/contracts";
 import type {
   VmsDeps,
   RelocatorInput,
@@ -15,6 +22,7 @@ export interface VmLoopShellOptions
   extends Pick<VmsDeps, "suspendedUs" | "completeReport" | "publish" | "masterFailed" | "reportChanged"> {
   extensions?: VmsDeps["extensions"];
   commitGrace(grace: LeaseGrace): Promise<void>;
+  commitProofs(proofs: StoredProofs, isOptional: boolean): Promise<void>;
   executeStep(step: VmStep): Promise<VmOutcome>;
   loadReplica(): Promise<{ node: NodeId; record: VmRecord }[] | null>;
   switchOff(node: NodeId, isWanted: () => boolean): Promise<string | null>;
@@ -49,6 +57,7 @@ export class VmLoopShell {
       loadReplica: (answer) => this.#track(options.loadReplica(), answer),
       switchOff: (node, isWanted, answer) => this.#track(options.switchOff(node, isWanted), answer),
       commitGrace: (grace) => void options.commitGrace(grace),
+      commitProofs: (proofs, isOptional) => void options.commitProofs(proofs, isOptional),
       notify: (reasons) => this.#reports.add(() => reasons.forEach((reason) => options.logReason(reason))),
     };
   }

@@ -118,7 +118,15 @@ const vmsShape = () => ({
     .optional(),
   /** Set on the master: the hosts that count as powered off, and since when. `witness` is the source of the proof. */
   offProofs: z
-    .array(z.object({ node: NodeIdSchema, witness: z.enum(["operator", "device"]), agoMs: z.int().min(0) }))
+    .array(
+      z.object({
+        node: NodeIdSchema,
+        witness: z.enum(["operator", "device"]),
+        agoMs: z.int().min(0),
+        /** An earlier master got the proof, so `agoMs` is not its age. */
+        isInherited: z.boolean().optional(),
+      }),
+    )
     .optional(),
   /** Set on the master: the hosts that are being switched off by their power device, and the failures so far. */
   offAttempts: z

@@ -5,7 +5,7 @@ import { inspectEveryUs } from "../../agent/state.ts";
 import { runningSize, runsOnLocalDisk, samePlacement } from "../../placement.ts";
 import { withdrawForBackup } from "../backup-waits.ts";
 import { DRAIN_PAUSE_US } from "../migration-cancel.ts";
-import { isFreeBut } from "../place.ts";
+import { otherHolder } from "../place.ts";
 import {
   answered,
   holdsNone,
@@ -83,7 +83,7 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
       complete &&
       !isFenced(context, migration.to)
     ) {
-      const free = record !== null && isFreeBut(context, vm, record, [migration.to]);
+      const free = record !== null && otherHolder(context, vm, record, migration.to) === undefined;
       if (free) completeMove(context, entry);
       return;
     }

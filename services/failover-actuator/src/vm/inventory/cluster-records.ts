@@ -1,6 +1,7 @@
 import {
   type DesiredVm,
   type LeaseGrace,
+  type StoredProofs,
   type NodeId,
   NOTHING_CHANGED,
   nullIfExpected,
@@ -182,6 +183,12 @@ export class ClusterRecords {
   async commitGrace(grace: LeaseGrace): Promise<void> {
     const commit = this.#cache.graceCommitOf(grace);
     if (commit !== null && !this.#isClosed) await this.#send(commit).catch(nullIfExpected);
+  }
+
+  /** The core repeats this too. */
+  async commitProofs(proofs: StoredProofs, isOptional: boolean): Promise<void> {
+    if (!this.#isClosed)
+      await this.#send(this.#cache.proofsCommitOf(proofs, isOptional)).catch(nullIfExpected);
   }
 
   catalogOf(uuid: string): string | null {

@@ -10,7 +10,7 @@ import {
   SAFE_DEFAULTS,
   type VmsConfig,
 } from "@quorate/contracts";
-import type { Inventory } from "@quorate/core-vm";
+import type { ClusterReader, Inventory } from "@quorate/core-vm";
 
 type Rules = Pick<VmsConfig, "rules"> | undefined;
 
@@ -26,6 +26,20 @@ export function featuresInUse(
     ...diskMovesInUse(inventory),
     ...networksInUse(inventory, machines),
   ];
+}
+
+/** A master with 1.1.0 would give VMs to such a host without revoking its proof (ADR 115). */
+export function storedProofsInUse({
+  nodes,
+  desired,
+}: Pick<ClusterReader, "nodes" | "desired">): FeatureInUse[] {
+  return nodes
+    .filter((node) => desired?.proofs?.[node] !== undefined)
+    .map((node) => ({
+      feature: SAFE_DEFAULTS,
+      message: `The cluster's records say that node ${node} is off or stopped.`,
+      remedy: `Start Quorate on that host. If it is lost for good: quorate node remove ${node}`,
+    }));
 }
 
 /** 1.1.0 ignores a VM's own `shutdown_grace`, and would force its guest off earlier. */

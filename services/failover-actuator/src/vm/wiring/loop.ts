@@ -38,7 +38,7 @@ type Options = Omit<VmSubsystemOptions, "publishEvent">;
 
 interface Later {
   readonly vmLoop: VmsLoop;
-  readonly records: Pick<ClusterRecords, "commitGrace" | "definition">;
+  readonly records: Pick<ClusterRecords, "commitGrace" | "commitProofs" | "definition">;
   readonly recordReconciler: Pick<RecordReconciler, "review">;
   readonly replicated: Pick<ReplicatedDisks, "switchOf" | "reported">;
   readonly firmware: FirmwareSync;
@@ -81,6 +81,7 @@ export function createLoopParts(
       ),
     loadReplica: () => host.replicas.records(),
     commitGrace: (grace) => later().records.commitGrace(grace),
+    commitProofs: (proofs, isOptional) => later().records.commitProofs(proofs, isOptional),
     switchOff: (device, isWanted) => host.devices.switchOff(device, isWanted),
     logReason: basics.logReason,
     reportChanged: () => options.reportChanged(),

@@ -21,7 +21,7 @@ import { serveReplication } from "../replication/serve-replication.ts";
 import { serveScreens } from "../screen/serve-screens.ts";
 import { storageCatalog } from "../storage/describe-storages.ts";
 import { serveFenceTest } from "../storage/serve-fence-test.ts";
-import { featuresInUse } from "../upgrade/features-in-use.ts";
+import { featuresInUse, storedProofsInUse } from "../upgrade/features-in-use.ts";
 import { serveVerification } from "../verification/serve-verification.ts";
 import type { VmComponents } from "./components.ts";
 
@@ -32,7 +32,10 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
   const described = {
     ...components,
     replicatedVms: () => replicatedVms(components),
-    featuresInUse: () => featuresInUse(components.inventory, components.config().machines),
+    featuresInUse: () => [
+      ...featuresInUse(components.inventory, components.config().machines),
+      ...storedProofsInUse(components.vmLoop.cluster),
+    ],
   };
   return [
     bus.serve(service, "machines", ({ filter }) => describe(described, filter)),
