@@ -78,9 +78,9 @@ export function departureOf(host: VmHostState, relocator: RelocatorState, nowUs:
   }
   const busy = members.filter((node) => hasVms(relocator, node));
   // Only a master that this host has answered can store its departure, and a master that stops hands over first.
-  const mayBeMissed = staying.length > 0 && mayNeedProofs(indexOf(relocator.cluster));
+  const needsStoredDeparture = staying.length > 0 && mayNeedProofs(indexOf(relocator.cluster));
   if (busy.length === 0)
-    return { left, waits: null, mayGo: !mayBeMissed || nowUs >= leaving.sinceUs + config.tokenUs };
+    return { left, waits: null, mayGo: !needsStoredDeparture || nowUs >= leaving.sinceUs + config.tokenUs };
   if (leaving.stopsCluster === true)
     return { left, waits: `waits for the VMs of node ${busy.join(", node ")}`, mayGo: false };
   // Within a token, hosts that were stopped at the same moment have reported that too.

@@ -304,7 +304,7 @@ export class VmsLoop {
     const result = this.#stepMaster(input, nowUs);
     const [before, after] = [this.#relocator.masterState, result.state.masterState];
     this.#relocator = result.state;
-    // A host with a stored proof gets no assignment yet. As a member that has not answered, it would hold up every start.
+    // A host with a stored proof can start no VM yet, so it stays out of the view, where it is given none.
     const strays = [
       ...straysOf(this.#relocator),
       ...Object.keys(storedProofsOf(this.#relocator)).map(Number),

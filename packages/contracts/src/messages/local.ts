@@ -227,7 +227,8 @@ export const ReportMessageSchema = z.object({
   /**
    * Set on the master: nodes outside the view that still have an instance of a VM that now belongs to another host.
    * They are not readmitted, even if they reported themselves clean before they learnt of the new placement. After a
-   * restart within the term, this includes all nodes that have not answered the new process yet.
+   * restart within the term, this includes all nodes that have not answered the new process yet. It also includes
+   * those with a stored proof.
    */
   strays: z.array(NodeIdSchema).optional(),
   /** Set on the master: nodes that must stay outside the view, because their VMs are about to be placed elsewhere. */

@@ -18,14 +18,29 @@ import { markFieldFor } from "./unprotected-marks.ts";
 /** Sends the assignments that the pass has changed. */
 export function sendChangedAssignments(context: RelocatorContext): void {
   for (const [node, orders] of ordersByHost(context)) {
-    // A later master would take this host for empty.
-    if (storedProofsOf(context.state)[node] !== undefined) continue;
     const report = context.state.cluster.reports[node];
     // The first assignment has no orders unless the host has answered. Later ones do not wait for a new incarnation's
     // answer.
     const isFirst = context.masterState.lastSent[node] === undefined && !answered(context, node);
-    if (report !== undefined) sendIfChanged(context, report, isFirst ? [] : orders);
+    if (report !== undefined)
+      sendIfChanged(context, report, isFirst ? [] : allowedOrders(context, report, orders));
   }
+}
+
+/** A host gets no new instance until its stored proof is removed, because a later master would trust that proof. */
+function allowedOrders(
+  context: RelocatorContext,
+  { node, incarnation }: VmReport,
+  orders: VmOrder[],
+): VmOrder[] {
+  if (storedProofsOf(context.state)[node] === undefined) return orders;
+  const lastSent = context.masterState.lastSent[node];
+  return orders.filter((order) => {
+    if (order.kind !== "run" && order.kind !== "incoming") return true;
+    const given = lastSent?.incarnation === incarnation ? lastSent.given[order.vm] : undefined;
+    if (given?.withdrawnBy === null && samePlacement(given.placement, order.placement)) return true;
+    return samePlacement(instanceAt(context, node, order.vm)?.placement, order.placement);
+  });
 }
 
 function sendIfChanged(context: RelocatorContext, report: VmReport, orders: VmOrder[]): void {

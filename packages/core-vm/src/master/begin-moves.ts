@@ -17,6 +17,7 @@ import { whyNotOptional } from "./balance/optional-moves.ts";
 import { hasFailedCopy, lacksCopy } from "./disk-copies.ts";
 import { withDisksAlong } from "./disk-moves.ts";
 import { disksInUse } from "./start-blockers/disks.ts";
+import { isDesiredRead } from "./start-blockers/records.ts";
 import { whyNotMigratable } from "./migration-blockers.ts";
 import { endDrainPause, isDrainPaused } from "./migration-cancel.ts";
 import { restartHint, unlikeHosts, whyUnlike } from "./migration-cpu.ts";
@@ -33,14 +34,7 @@ import {
 } from "./place.ts";
 import { instanceAt, isBackSoon, isFenced, isHandingOver, isLeaving, managedVms } from "./queries.ts";
 import { whyNotRestarted } from "./restart-check.ts";
-import {
-  block,
-  isIn,
-  type MasterState,
-  type OwnedEntry,
-  type RelocatorContext,
-  type VmEntry,
-} from "./state.ts";
+import { isIn, type MasterState, type OwnedEntry, type RelocatorContext, type VmEntry } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { RETRY_MOST_US } from "./states/placed.ts";
 import { lacksReplicationLink, waitsForBridge } from "./unreachable.ts";
@@ -48,6 +42,7 @@ import { changeState } from "./vm-state.ts";
 import { whyKeptByNetwork } from "./host-networks.ts";
 
 const MOVE_REQUEST_TOKENS = 2;
+const RECORDS_UNREAD = "the master has not read the VM records from enough hosts yet";
 
 /** Begins the requested moves, and the moves of VMs whose host is drained, stopping or cut off from their network. */
 export function beginMoves(context: RelocatorContext): void {
@@ -104,7 +99,7 @@ export function beginMoves(context: RelocatorContext): void {
     const target = asked?.to ?? targetOf(context, entry, newest, isLive);
     if (target === null || target === entry.state.owner) continue;
     if (!canReceive(context, entry, newest.record, target)) {
-      noteMissingProof(context, entry, newest.record);
+      noteLastingWait(context, entry, newest.record);
       continue;
     }
     if (!isWanted && waitsForBridge(context, entry, newest.record, isLive)) continue;
@@ -149,17 +144,22 @@ function noteUnwritableSource({ state }: RelocatorContext, { vm, state: { owner 
   state.blocked[vm] = { code: "VM_MOVE_WAITS", message, facts: { vm, node: owner } };
 }
 
-/** A host that is not fenced yet will answer or be fenced in a moment, so only the wait for a proof is shown. */
-function noteMissingProof(context: RelocatorContext, entry: OwnedEntry, record: VmRecord): void {
-  const node = otherHolder(context, entry.vm, record, entry.state.owner);
-  if (node === undefined || !isFenced(context, node)) return;
-  block(
-    context,
-    entry.vm,
-    "VM_MOVE_WAITS",
-    `${entry.vm} waits to be moved: ${missingProofText(node)}.`,
-    node,
-  );
+/** A host that is not fenced yet will answer or be fenced in a moment, so that wait is not shown. */
+function noteLastingWait(
+  context: RelocatorContext,
+  { vm, state: { owner } }: OwnedEntry,
+  record: VmRecord,
+): void {
+  const node = otherHolder(context, vm, record, owner);
+  const note = (why: string, facts = {}) => {
+    context.state.blocked[vm] = {
+      code: "VM_MOVE_WAITS",
+      message: `${vm} waits to be moved: ${why}.`,
+      facts: { vm, ...facts },
+    };
+  };
+  if (node !== undefined && isFenced(context, node)) note(missingProofText(node), { node });
+  else if (!isDesiredRead(context)) note(RECORDS_UNREAD);
 }
 
 function missingProofText(node: NodeId): string {
@@ -303,7 +303,7 @@ export function whyNotMoved(
   if (reason !== undefined) return reason.message.replace(/\.$/, "");
   if (canReceive(context, entry, record, to)) return null;
   const holder = otherHolder(context, entry.vm, record, entry.state.owner);
-  if (holder === undefined) return "the master has not read the VM records from enough hosts yet";
+  if (holder === undefined) return RECORDS_UNREAD;
   return isFenced(context, holder)
     ? missingProofText(holder)
     : `node ${holder} has not reported yet whether it runs there`;

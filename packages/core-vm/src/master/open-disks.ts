@@ -163,7 +163,11 @@ export function unreadUsers(context: RelocatorContext): DiskUser[] {
 function openOn(context: RelocatorContext, user: DiskUser, isForecast: boolean): NodeId | null {
   const { name, node } = user;
   const isOff = (host: NodeId) => context.masterState.proofs[host] !== undefined;
-  if (user.kind === "unmanaged") return isOff(node) || isRemoved(context, node) ? null : node;
+  if (user.kind === "unmanaged") {
+    // Since an earlier master's proof, the host may have booted unheard, and libvirt may have started the domain.
+    const isEnded = isOff(node) && context.masterState.proofs[node]?.isInherited !== true;
+    return isEnded || isRemoved(context, node) ? null : node;
+  }
   const { record } = user;
   const entry = entryNamed(context, name);
   const owner = entry?.state.owner ?? null;

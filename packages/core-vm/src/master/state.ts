@@ -266,7 +266,11 @@ export interface MasterState {
   /** The hosts whose departure an earlier master has stored, each with the VMs that may still run there. */
   departed: Record<NodeId, readonly VmId[]>;
   /** The last attempt to change the stored proofs. */
-  proofsCommit?: { readonly change: readonly [from: StoredProofs, to: StoredProofs]; readonly atUs: number };
+  proofsCommit?: {
+    readonly change: readonly [from: StoredProofs, to: StoredProofs];
+    readonly retries: number;
+    readonly retryAtUs: number;
+  };
   /** When the lease of each lost host with a lease grace has ended. `view` is null once the host has left the node list. */
   leaseEnds: Readonly<Record<NodeId, { readonly atUs: number; readonly view: ViewName | null }>>;
   /** The returning hosts whose VMs are about to be placed elsewhere. */

@@ -1,9 +1,9 @@
 /**
  * Keeps the proofs that hosts are off, and their departures, in the cluster's records, so that later masters need not ask
- * again (ADR 115). An entry stays true because its host gets no new assignment until a commit has removed it.
+ * again (ADR 115). An entry stays true because its host gets no new instance until a commit has removed it.
  */
 import { isSameJson, type NodeId, type StoredProof, type StoredProofs } from "@quorate/contracts";
-import { waitsUntil, wakeAt } from "@quorate/core-step";
+import { backOffUs, waitsUntil, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
 import { prove } from "./power-off-proofs.ts";
 import { answered, holdsNone, mayNeedProofs, isFenced, reportOf, storedProofsOf } from "./queries.ts";
@@ -11,6 +11,7 @@ import type { RelocatorContext } from "./state.ts";
 import { mayHavePreviousRelease } from "./unprotected-marks.ts";
 
 const RETRY_US = 1_000_000;
+const OPTIONAL_RETRY_MOST_US = 60_000_000;
 
 /** Takes over what earlier masters have stored. It must run before any decision. */
 export function inheritProofs(context: RelocatorContext): void {
@@ -33,14 +34,14 @@ function inheritedProof(context: RelocatorContext, node: NodeId): StoredProof | 
   return stored === undefined || isOutdated(context, node, stored) ? undefined : stored;
 }
 
-/** Returns the stored proof about a host that has not been heard during this mastership. */
+/** Returns the stored proof about a host that has not been heard during this mastership, nor just before it. */
 function proofOfSilentHost(
   { state, masterState, quorumStatus }: RelocatorContext,
   node: NodeId,
 ): StoredProof | undefined {
   const stored = storedProofsOf(state)[node];
   if (typeof stored !== "object" || mayHavePreviousRelease(state)) return undefined;
-  const isHeard = (state.heardAtUs[node] ?? 0) > masterState.sinceUs;
+  const isHeard = (state.heardAtUs[node] ?? 0) > masterState.sinceUs - state.config.tokenUs;
   return isHeard || quorumStatus.members.includes(node) ? undefined : stored;
 }
 
@@ -78,10 +79,14 @@ export function reviseStoredProofs(context: RelocatorContext): void {
   const proofs = isRemoval ? kept : wanted;
   if (isSameJson(proofs, stored)) return;
   const last = masterState.proofsCommit;
-  if (isSameJson(last?.change, [stored, proofs]) && waitsUntil(context, (last?.atUs ?? 0) + RETRY_US)) return;
-  masterState.proofsCommit = { change: [stored, proofs], atUs: nowUs };
+  const isRetry = last !== undefined && isSameJson(last.change, [stored, proofs]);
+  if (isRetry && waitsUntil(context, last.retryAtUs)) return;
+  const retries = isRetry ? last.retries + 1 : 0;
+  // With two hosts, an optional commit is refused for as long as the other one is away.
+  const retryAtUs = nowUs + backOffUs(RETRY_US, isRemoval ? RETRY_US : OPTIONAL_RETRY_MOST_US, retries);
+  masterState.proofsCommit = { change: [stored, proofs], retries, retryAtUs };
   context.effects.push({ kind: "commit-proofs", proofs, isOptional: !isRemoval });
-  wakeAt(context, nowUs + RETRY_US);
+  wakeAt(context, retryAtUs);
 }
 
 /**
@@ -95,7 +100,7 @@ function nextEntry(
 ): StoredProofs[NodeId] | undefined {
   const source = ownSource(context, node);
   if (source === undefined) {
-    // Until then an old record may look like the newest one.
+    // Before the replica and all answers have arrived, an old record may look like the newest one.
     const knowsAll =
       context.masterState.replica !== "asked" &&
       context.quorumStatus.members.every((each) => answered(context, each));
@@ -115,12 +120,16 @@ function nextEntry(
   return { source, incarnation: report?.incarnation ?? null, placements, mayRun: mayRun.sort() };
 }
 
-/** Returns what this master has learnt itself. A host that has merely fallen silent may return at once, and is not stored. */
+/** Returns what this master has learnt itself. A host that has only fallen silent, or restarts its node, may return at once. */
 function ownSource(context: RelocatorContext, node: NodeId): StoredProof["source"] | undefined {
   const { state, masterState } = context;
   if (mayHavePreviousRelease(state)) return undefined;
   const proof = masterState.proofs[node];
   if (proof !== undefined) return proof.isInherited === true ? undefined : proof.source;
-  if (reportOf(context, node)?.leaving !== true || !isFenced(context, node)) return undefined;
-  return waitsUntil(context, (state.heardAtUs[node] ?? 0) + state.config.tokenUs) ? undefined : "departure";
+  const report = reportOf(context, node);
+  if (report?.leaving !== true || report.keepsLocal === true || !isFenced(context, node)) return undefined;
+  // This process learns of heartbeats only once per token.
+  return waitsUntil(context, (state.heardAtUs[node] ?? 0) + 2 * state.config.tokenUs)
+    ? undefined
+    : "departure";
 }

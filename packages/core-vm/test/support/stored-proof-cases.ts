@@ -47,7 +47,7 @@ function afterSilence(last: Partial<VmReport>): MasterBench {
   for (const node of [1, 3]) reportFrom(master, node, {});
   reportFrom(master, 2, last);
   master.fence(2);
-  master.advance([1, 3], 2 * TOKEN_US);
+  master.advance([1, 3], 3 * TOKEN_US);
   return master;
 }
 
@@ -77,15 +77,38 @@ export const CASES: Record<string, () => boolean> = {
     master.advance([1, 3], 3 * TOKEN_US);
     return revokes(master) && master.state.masterState?.proofs[2] === undefined;
   },
-  "a returning host gets no assignment until its entry is removed": () => {
-    const master = heir("announced", UNGATED);
-    master.back(2);
+  "a returning host starts no VM until its entry is removed": () => {
+    const local = record({ gated: false, storage: "local", released: { to: null } });
+    const master = new MasterBench();
+    master.hosts.get(2)?.records.push(local);
+    store(master, { 2: "announced" });
+    master.replica();
     master.advance([1, 2, 3]);
-    const isWithheld = !master.assignments.has(2);
+    const waits = master.assignments.has(2) && !starts(master);
     store(master, {});
     master.advance([1, 2, 3]);
-    return isWithheld && master.assignments.has(2);
+    return waits && master.runsAt().join() === "2";
   },
+  "a late announcement takes no order from a host that runs": () => {
+    const master = withRunningVm();
+    store(master, { 2: "announced" });
+    master.advance([1, 2, 3]);
+    return master.runsAt().join() === "2" && revokes(master);
+  },
+  "a move that waits for a proof names the host and the remedy": () => {
+    const master = new MasterBench();
+    master.hosts.set(1, { copies: [instance()], records: [UNGATED], change: {} });
+    master.input({
+      kind: "config",
+      config: { ...master.state.config, policy: { ...master.state.config.policy, blocked: [1] } },
+    });
+    master.fence(2);
+    master.replica();
+    master.advance([1, 3], 2 * TOKEN_US);
+    return master.state.blocked["a"]?.message.includes("quorate node confirm-off 2") === true;
+  },
+  "a node that only restarts is not stored": () =>
+    afterSilence({ leaving: true, keepsLocal: true }).proofCommits.length === 0,
   "no live migration begins before the records are read": () => {
     const master = withRunningVm();
     master.input({ kind: "desired", changed: [], isComplete: true, term: master.term - 1 });

@@ -237,7 +237,7 @@ function quarantinedHosts({ quarantines, nodes }: Status, strays: readonly numbe
     const message = `Node ${node} is heard again, but has not been readmitted yet, so it cannot run VMs.`;
     const remedy =
       forMs === 0 && strays.includes(node)
-        ? "The master waits for its report that it has no instance of another host's VM. If that lasts, check the bus port (TCP 5407 by default), and run `quorate status` on both hosts."
+        ? "The master waits for its report that it has no instance of another host's VM, or for the commit of its return. If that lasts, check the bus port (TCP 5407 by default) and the free space of the other hosts, and run `quorate status` on both hosts."
         : "Wait. `quorate status --verbose` on the master shows for how long.";
     return { code: "peer_away", message, facts: { node, remedy } };
   });

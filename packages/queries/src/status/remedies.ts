@@ -243,7 +243,11 @@ const ROWS = [
     codes: ["VM_NOT_MIGRATABLE"],
     remedy: "Remove what is named, or run `quorate vm policy NAME --move live-or-restart`.",
   },
-  { codes: ["VM_MOVE_WAITS"], remedy: "Wait, or move it with `quorate vm move`." },
+  {
+    codes: ["VM_MOVE_WAITS"],
+    remedy:
+      "`quorate vm list` says what the move waits for. After a cancelled one, `quorate vm move` begins it again.",
+  },
   {
     codes: ["VM_FAILED"],
     remedy: "Read libvirt's error in `quorate why vm:NAME`. If the start hung, check the NBD server.",

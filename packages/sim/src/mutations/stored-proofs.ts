@@ -2,7 +2,7 @@ import { edit, guards, seedsOf } from "./mutation.ts";
 
 const MASTER = "packages/core-vm/src/master";
 const STORED = `${MASTER}/stored-proofs.ts`;
-const CASES = [seedsOf("stored-proof-cases", 13)];
+const CASES = [seedsOf("stored-proof-cases", 16)];
 
 /** Guards for the proofs and departures that outlast a mastership (ADR 115). */
 export const STORED_PROOF_GUARDS = guards({
@@ -15,15 +15,15 @@ export const STORED_PROOF_GUARDS = guards({
         "if (isRemoval || isSameJson(proofs, stored)) return;",
       ),
       ...edit(STORED, " || isOutdated(context, node, stored) ? undefined", " ? undefined"),
-      ...edit(`${MASTER}/assignments.ts`, "storedProofsOf(context.state)[node] !== undefined", "false"),
+      ...edit(`${MASTER}/assignments.ts`, "storedProofsOf(context.state)[node] === undefined", "true"),
       ...edit("packages/core-vm/src/loop.ts", "Object.keys(storedProofsOf(this.#relocator))", "[]"),
     ],
     attempts: [seedsOf("proof-revoked", 20)],
     note: "The signs that the host has been back are removed too, because they cover the guard in most runs.",
   },
-  "no-assignment-before-the-revocation": {
-    rule: "A host gets no new assignment while the cluster's records have an entry about it.",
-    edits: edit(`${MASTER}/assignments.ts`, "storedProofsOf(context.state)[node] !== undefined", "false"),
+  "no-start-before-the-revocation": {
+    rule: "A host gets no new instance while the cluster's records have an entry about it.",
+    edits: edit(`${MASTER}/assignments.ts`, "storedProofsOf(context.state)[node] === undefined", "true"),
     attempts: CASES,
   },
   "no-migration-before-the-records": {
@@ -57,7 +57,7 @@ export const STORED_PROOF_GUARDS = guards({
   },
   "stored-proof-ends-with-a-heartbeat": {
     rule: "A stored proof ends when its host is heard.",
-    edits: edit(STORED, "(state.heardAtUs[node] ?? 0) > masterState.sinceUs", "false"),
+    edits: edit(STORED, "(state.heardAtUs[node] ?? 0) > masterState.sinceUs - state.config.tokenUs", "false"),
     attempts: CASES,
   },
   "no-stored-proof-beside-the-previous-release": {

@@ -36,7 +36,10 @@ export async function confirmOff(
   // During those requests this node may have lost the mastership, or received a heartbeat from the host.
   if (masterTerm(deps) !== term) throw mayBeOn(node, "Another node became master meanwhile.");
   refuseUnlessOff(deps, node);
-  const waited = Object.entries(deps.vmLoop.master.blocked).filter(([, reason]) => isAbout(reason, node));
+  // A VM that waits for its move runs already.
+  const waited = Object.entries(deps.vmLoop.master.blocked).filter(
+    ([, reason]) => isAbout(reason, node) && reason.code !== "VM_MOVE_WAITS",
+  );
   deps.vmLoop.toMaster({ kind: "confirm-off", node, by });
   const { master } = deps.vmLoop;
   const { blocked } = master;
