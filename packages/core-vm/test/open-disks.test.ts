@@ -3,6 +3,7 @@ import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { planWithout } from "../src/index.ts";
 import { withUnmanagedElsewhere } from "../src/master/unmanaged-disks.ts";
+import { THIS_RELEASE } from "./support/marked.ts";
 import { instance, MasterBench, OLD, record, SETTLE_US } from "./support/master-bench.ts";
 import { described } from "./support/readers.ts";
 
@@ -146,6 +147,21 @@ describe("an unmanaged VM", () => {
     expect(master.blockedFor()).toBe("VM_DISK_IN_USE");
     master.input({ kind: "confirm-off", node: 3 });
     expect(master.orderTo(master.runsAt()[0] ?? 0)).toMatchObject({ waitUs: expect.closeTo(SETTLE_US, -5) });
+  });
+
+  it("holds it back despite an earlier master's proof, because its host may have booted since", () => {
+    const master = started(withUnmanaged([ATTACHED]));
+    for (const host of master.hosts.values()) host.change = { ...host.change, ...THIS_RELEASE };
+    master.advance([1, 2, 3]);
+    master.fence(3);
+    master.advance([1, 2], 5_000_000);
+    master.term += 1;
+    const proofs = { 3: { source: "operator" as const, incarnation: 1, placements: {}, mayRun: [] } };
+    master.input({ kind: "desired", changed: [], proofs, isComplete: true, term: master.term });
+    master.replica();
+    master.advance([1, 2]);
+    expect(master.codes).toContain("HOST_STILL_OFF");
+    expect(master.blockedFor()).toBe("VM_DISK_IN_USE");
   });
 
   it("on a silent host is known to a new master from another host", () => {
