@@ -136,6 +136,9 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     let states: Map<number, MonitoredState> | null = null;
     const monitor = new GateMonitor(first.context, "/run/world");
     await monitor.connect({ states: () => states, onMissingGate: () => {} });
+    // A monitor that a failure left behind would isolate the VMs of all later scenarios.
+    await using ending = new AsyncDisposableStack();
+    ending.defer(() => monitor.end());
     equal(await sh("systemctl is-active quorate-gate-monitor"), "active\n");
     // A firewall with a NAT chain keeps the client's translation alive.
     const reload =
@@ -160,8 +163,9 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     await first.storage.reconnect(vm);
     await guestIo(vm, "aio_flush");
     ok(await holds(path, 2));
+    // Under emulation the monitor takes the whole CPU while a gate is closed, and the release runs at low priority.
+    await ending.disposeAsync();
     await destroy(vm);
-    await monitor.end();
   },
 
   /** A late renewal closes the gate for a moment, and its reopening resets the VM's connections. */
