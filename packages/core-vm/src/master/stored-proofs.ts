@@ -91,7 +91,7 @@ export function reviseStoredProofs(context: RelocatorContext): void {
 
 /**
  * A commit may take effect long after it was sent, even after this process has ended. So a proof replaces only an entry
- * that is committed already. Whoever finds that entry removes it before the host gets an order, and the late commit fails.
+ * that is committed already. A master that finds that entry removes it before the host gets an order, and the late commit fails.
  */
 function nextEntry(
   context: RelocatorContext,

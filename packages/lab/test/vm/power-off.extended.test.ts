@@ -17,6 +17,8 @@ const POLL_MS = 100;
 let product: ProductLab;
 let watchers: VmWatchers;
 let boards: Boards;
+/** The host that the operator has confirmed off. */
+let confirmed = 0;
 
 // The guests' kernel is Debian's for x86-64.
 describe.runIf(process.arch === "x64")("a VM that no gate can fence", () => {
@@ -99,5 +101,19 @@ describe.runIf(process.arch === "x64")("a VM that no gate can fence", () => {
     const after = await answerOfVm1(before?.run);
     expect(after?.run).not.toBe(before?.run);
     expect(boards.cut).toHaveLength(1);
+    confirmed = owner;
+  });
+
+  it("starts under the next master without another confirmation, and moves to its host once that is back", async () => {
+    const [one = 0, other = 0] = others(confirmed);
+    const { leader } = await product.until(one, (status) => status.leader !== null);
+    const next = leader === one ? other : one;
+    await product.shell(one, `quorate master move ${next}`);
+    expect(await printedAnywhere([next], ["status"], "confirmed to an earlier master")).toBe(true);
+    await product.shell(next, "quorate vm stop --force vm1 && quorate vm start vm1");
+    await product.lab.start(confirmed);
+    await ownerNow();
+    await product.shell(next, `quorate vm move vm1 ${confirmed}`);
+    expect(await ownerNow()).toBe(confirmed);
   });
 });

@@ -221,20 +221,6 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
     await expect.poll(confirmed, POLL).toBe(0);
     await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "down", copies: [{ state: "down" }] });
   });
-
-  it("stay down under the next master, and run again once their host is back", async () => {
-    const isStored = async () =>
-      (await product.quorate(4, "status", "--json")).stdout.includes("node 2 is off or stopped");
-    await expect.poll(isStored, POLL).toBe(true);
-    const next = (await product.until(4, ({ leader }) => leader !== null)).leader === 4 ? 8 : 4;
-    await product.shell(4, `quorate master move ${next}`);
-    const status = async () => (await product.quorate(next, "status")).stdout;
-    await expect.poll(status, POLL).toContain("as an operator confirmed to an earlier master");
-    expect(await lineOf(TINY)).toMatchObject({ state: "down" });
-    await product.lab.start(2);
-    await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "running", node: 2 });
-    expect(await isStored()).toBe(false);
-  });
 });
 
 async function lineOf(vm: string) {
