@@ -23,7 +23,6 @@ export {
   VmPlanSchema,
 } from "./vm/schema.ts";
 export {
-  aboutVm,
   forgottenNote,
   noOtherHostNotes,
   pendingNote,

@@ -20,7 +20,7 @@ const reply = { value: { own, master: own }, ageMs: 0, problem: "" };
 it("lists no VM as relocatable whose disk another one has open, and gives each the remedy once", () => {
   const text = vmTable(vmLines(own, own));
   expect(text.match(/^\w+(?= .* no: disk in use$)/gm)).toEqual(["db", "web"]);
-  expect(text.match(/^\w+(?= .*detach-disk raw sda$)/gm)).toEqual(["db", "web"]);
+  expect(text.match(/^\w+(?=:? .*detach-disk raw sda$)/gm)).toEqual(["db", "web"]);
 });
 
 it("reports a running VM as in conflict, and one that is down as waiting", () => {

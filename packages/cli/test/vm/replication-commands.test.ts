@@ -166,7 +166,7 @@ describe("vm replicate of a VM that needs a new process", () => {
     const replication = { kind: "replicate", sentence: "" } as const;
     const steps = ["web", "plain"].map((vm) => ({ vm, kind: "done" as const, domain: null, replication }));
     expect(await replicateAdopted(cluster, steps, undefined)).toMatchObject({
-      left: [{ vm: "web", hint: mentioning("Delete them.", "vm replicate web --restart") }],
+      left: [{ vm: "web", hint: mentioning("Delete them.", "vm replicate web --restart\n") }],
       replicated: [{ vm: "plain", node: 2, to: 4 }],
     });
     expect(cluster.steps).toEqual(["ask plain", "machine-replicate plain at 4 to 4"]);

@@ -52,7 +52,13 @@ const VmsStatusSchema = z
       .optional()
       .describe("They were stopped or forgotten by a command, and may still run; missing: none."),
     notRelocatable: z
-      .array(VmWhySchema)
+      .array(
+        VmWhySchema.unwrap()
+          .extend({
+            lacksCopy: z.literal(true).optional().describe("No other host has a current copy of its disks."),
+          })
+          .readonly(),
+      )
       .readonly()
       .describe("Nobody starts them elsewhere when their host dies or falls silent."),
     unprotected: z

@@ -2,12 +2,12 @@ import { isUnsupportedRelease, lackText, type Problem, type ReceivedReason } fro
 import { isOff } from "../vm/broken-groups.ts";
 import { copyProblemOf, lacksCopyElsewhere } from "../vm/copy-problems.ts";
 import { verificationProblemOf } from "../vm/verification-texts.ts";
-import { NO_COPY_ELSEWHERE, notListedAsDegraded } from "../vm/copy-texts.ts";
+import { notListedAsDegraded } from "../vm/copy-texts.ts";
 import { healthProblems } from "../vm/health.ts";
 import { leftoverProblems } from "../vm/leftovers.ts";
 import { replicateCommand } from "../vm/replicate-hint.ts";
 import type { VmLine } from "../vm/schema.ts";
-import { aboutVm, forgottenNote, hostNetworkNotes, noOtherHostText, proofNeeded } from "../vm/notes.ts";
+import { forgottenNote, hostNetworkNotes, noOtherHostText, proofNeeded } from "../vm/notes.ts";
 import { type KnownVms, linesOf, unprotectedOf, type VmKnowledge } from "../vm/lines.ts";
 import type { ServiceReply } from "./snapshot.ts";
 import { lostStorages } from "./storages.ts";
@@ -110,7 +110,9 @@ function endsInCommand(text: string): boolean {
   return /: (virsh|quorate) [^:]*$/.test(text);
 }
 
-function relocationObstacleOf(line: VmLine): { vm: string; why: string }[] {
+const NO_COPY_ELSEWHERE = "it stays down: no other host has a copy of its disks that is known to be current";
+
+function relocationObstacleOf(line: VmLine): VmsStatus["notRelocatable"] {
   const { vm, storage, obstacles } = line;
   if (storage === "local") {
     const why = obstacles.length === 0 ? "its disk is on that host" : obstacles.join("; ");
@@ -123,7 +125,7 @@ function relocationObstacleOf(line: VmLine): { vm: string; why: string }[] {
   if (line.diskInUse === true && line.wanted === "running" && line.blocked === null)
     return [{ vm, why: "it stays down for as long as another VM has one of its disks open" }];
   if (lacksCopyElsewhere(line) && line.wanted === "running" && line.blocked === null)
-    return [{ vm, why: NO_COPY_ELSEWHERE }];
+    return [{ vm, why: NO_COPY_ELSEWHERE, lacksCopy: true }];
   const lacks = lackedEverywhere(line);
   if (lacks.length > 0) return [{ vm, why: `it stays down: ${lacks.map(lackText).join("; ")}` }];
   // A blocked VM is left out here, because it is listed as waiting.
@@ -344,7 +346,7 @@ export function vmStatusRows(machines: VmsStatus | null, degraded: readonly Rece
   const waits = waiting.length === 1 ? "waits" : "wait";
   return [
     `${running} ${verb}, ${waiting.length} ${waits}, ${stopped} stopped${unknown}`,
-    ...waiting.map(({ vm, why }) => aboutVm(vm, why)),
+    ...waiting.map(({ why }) => why),
     ...(machines.stopping ?? []).map(({ why }) => why),
     ...notListedAsDegraded(notRelocatable, degraded).map(({ vm, why }) => `${vm}: if its host fails, ${why}`),
     ...(powerDevices.length === 0 ? [] : [`power devices: node ${powerDevices.join(", node ")}`]),

@@ -76,15 +76,11 @@ export function keptCopiesNotes({ replication, node, keeper }: VmLine): string[]
 export const BEGINS_LATER =
   "begins with a brief pause once that obstacle has gone, or at the VM's next start";
 
-/** What happens when the host of a VM without a current second copy fails. */
-export const NO_COPY_ELSEWHERE =
-  "it stays down: no other host has a copy of its disks that is known to be current";
-
 /** Leaves out the VMs of which the list of problems says the same in more detail. */
-export function notListedAsDegraded<Entry extends { vm: string; why: string }>(
+export function notListedAsDegraded<Entry extends { vm: string; lacksCopy?: true | undefined }>(
   notRelocatable: readonly Entry[],
   degraded: readonly ReceivedReason[],
 ): Entry[] {
   const listed = new Set(degraded.map(({ code, facts }) => code === "replication_degraded" && facts?.["vm"]));
-  return notRelocatable.filter(({ vm, why }) => why !== NO_COPY_ELSEWHERE || !listed.has(vm));
+  return notRelocatable.filter(({ vm, lacksCopy }) => lacksCopy !== true || !listed.has(vm));
 }

@@ -62,11 +62,3 @@ export function noOtherHostNotes(line: VmLine): string[] {
 export function noOtherHostText({ noOtherHost, roomRemedy }: VmLine): string {
   return `no other host could start it now (${noOtherHost})${roomRemedy === undefined ? "" : `. ${roomRemedy}`}`;
 }
-
-/** Puts the VM's name before a note, unless the VM is already the subject of the note. */
-export function aboutVm(vm: string, note: string): string {
-  const isSubject = ["waits", "is", "was", "has", "may", "fits", "cannot", "runs,"].some((verb) =>
-    note.startsWith(`${vm} ${verb}`),
-  );
-  return isSubject ? note : `${vm}: ${note}`;
-}

@@ -9,7 +9,7 @@ import { replicateNotes } from "./replicate-hint.ts";
 import { stateText } from "./state.ts";
 import { withoutQuorum } from "./without-quorum.ts";
 import { migrationText } from "./migration-text.ts";
-import { aboutVm, hostNetworkNotes, noOtherHostNotes, pendingNote, relocatable } from "./notes.ts";
+import { hostNetworkNotes, noOtherHostNotes, pendingNote, relocatable } from "./notes.ts";
 
 const COLUMNS: readonly { title: string; of: (line: VmLine, hosts: HostNames) => string }[] = [
   { title: "NAME", of: (line: VmLine) => line.vm },
@@ -48,20 +48,22 @@ export function vmTable(lines: readonly VmLine[], hosts = new HostNames([])): st
     ...lines.map((line) => columns.map(({ of }) => of(line, hosts))),
   ];
   const text = tableLines(rows);
-  const notes = lines.flatMap((line) =>
-    [
-      ...(line.pending === true ? [pendingNote(line)] : []),
-      ...(line.migration === undefined ? [] : [`migrating for ${migrationText(line.migration)}`]),
-      ...(line.blocked === null ? [] : [line.blocked]),
-      ...line.troubles,
-      ...copyNotes(line),
-      ...line.obstacles,
-      ...replicateNotes(line),
-      ...hostNetworkNotes(line),
-      ...offerNotes(line),
-      ...noOtherHostNotes(line),
-      ...line.elsewhere.map((note) => `on another host: ${note}`),
-    ].map((note) => aboutVm(line.vm, note)),
-  );
-  return `${[...text, ...notes].join("\n")}\n`;
+  return `${[...text, ...lines.flatMap(notesOn)].join("\n")}\n`;
+}
+
+/** The master's reason and a problem of the copies are sentences that name the VM. The other notes get its name. */
+function notesOn(line: VmLine): string[] {
+  const clauses = [
+    ...(line.pending === true ? [pendingNote(line)] : []),
+    ...(line.migration === undefined ? [] : [`migrating for ${migrationText(line.migration)}`]),
+    ...line.troubles,
+    ...line.obstacles,
+    ...replicateNotes(line),
+    ...hostNetworkNotes(line),
+    ...offerNotes(line),
+    ...noOtherHostNotes(line),
+    ...line.elsewhere.map((note) => `on another host: ${note}`),
+  ];
+  const sentences = [...(line.blocked === null ? [] : [line.blocked]), ...copyNotes(line)];
+  return [...sentences, ...clauses.map((note) => `${line.vm}: ${note}`)];
 }

@@ -46,8 +46,17 @@ export interface Begun extends Followed {
   readonly awaitsRestart: boolean;
 }
 
-export const INTERRUPTION_NOTE =
-  "Ctrl-C is harmless: what has begun goes on, and the same command continues from there.";
+/** Returns a function that says, at its first call only, that the command may be interrupted. */
+export function interruptionNotice(dialogue: Dialogue): () => void {
+  let isPrinted = false;
+  return () => {
+    if (isPrinted) return;
+    isPrinted = true;
+    dialogue.print([
+      "Ctrl-C is harmless: what has begun goes on, and the same command continues from there.",
+    ]);
+  };
+}
 
 /**
  * Each VM is planned only when the one before it has begun, because that one takes a port and space. The data of all of
@@ -66,11 +75,9 @@ export async function replicateVms(
     const preview = { effects: plans.flat().map((line) => line.trim()), obstacles: [] };
     return { json: { preview }, text: linesText([...plans.flat(), "Nothing was done (--dry-run)."]) };
   }
-  const notes = [INTERRUPTION_NOTE];
+  const beforeWaiting = interruptionNotice(dialogue);
   const begun = await forEachVm(dialogue, names, (vm) =>
-    beginReplication(dialogue, { vm, to, directory }, restart ? "restart" : "next start", () =>
-      dialogue.print(notes.splice(0)),
-    ),
+    beginReplication(dialogue, { vm, to, directory }, restart ? "restart" : "next start", beforeWaiting),
   );
   if (wait)
     await followCopies(
@@ -90,7 +97,7 @@ export async function beginReplication(
   dialogue: Dialogue,
   wanted: WantedReplication,
   fallback: Fallback,
-  beforeWaiting: () => void = () => {},
+  beforeWaiting: () => void,
 ): Promise<Begun> {
   const { vm } = wanted;
   const restart = fallback === "restart";

@@ -3,7 +3,7 @@ import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import type { AdoptionStep } from "@quorate/core-vm";
 import type { Dialogue } from "../replication/dialogue.ts";
 import { followCopies } from "../replication/follow.ts";
-import { type Begun, beginReplication, INTERRUPTION_NOTE, resultText } from "../replication/replicate.ts";
+import { type Begun, beginReplication, interruptionNotice, resultText } from "../replication/replicate.ts";
 import type { LeftVm } from "./adopt-outcome.ts";
 import { asFailure } from "./outcomes.ts";
 
@@ -15,21 +15,20 @@ export async function replicateAdopted(
 ): Promise<{ replicated: { vm: string; node: NodeId; to: NodeId }[]; left: LeftVm[] }> {
   const left: LeftVm[] = [];
   const leave = (vm: string, error: QuorateError) => {
-    const [why, again] = [error.message, `quorate vm replicate ${quotedForShell(vm)}`];
-    const hint = error.hint.includes(again) ? error.hint : `${error.hint} To try again: ${again}`;
+    const again = `quorate vm replicate ${quotedForShell(vm)}${to === undefined ? "" : ` --to ${to}`}`;
+    // The error's hint may end in a command, so nothing follows it on its line.
+    const [why, hint] = [error.message, `${error.hint}\nTo try again: ${again}`];
     left.push({ vm, why, hint, managed: true });
     dialogue.print([why, `  what to do: ${hint}`]);
   };
-  const notes = [INTERRUPTION_NOTE];
+  const beforeWaiting = interruptionNotice(dialogue);
   const begun: Begun[] = [];
   for (const { vm, replication } of steps) {
     if (replication?.kind === "stay")
       left.push({ vm, why: replication.why, hint: replication.hint, managed: true });
     if (replication?.kind !== "replicate") continue;
     const wanted = { vm, to, directory: undefined };
-    const result = await beginReplication(dialogue, wanted, "refuse", () =>
-      dialogue.print(notes.splice(0)),
-    ).catch(asFailure);
+    const result = await beginReplication(dialogue, wanted, "refuse", beforeWaiting).catch(asFailure);
     if (result instanceof QuorateError) leave(vm, result);
     else begun.push(result);
   }

@@ -2,7 +2,6 @@ import { posix } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import {
   ASK_LIMIT_MS,
-  aboutVm,
   fetchNamedVms,
   masterOf,
   stateText,
@@ -114,7 +113,7 @@ export async function moveTo(
     const line = lineOf(vmLines(own, master), vm);
     const entry = master?.table.find((each) => each.vm === vm);
     const nowMs = performance.now();
-    waits = stopNotes(line, line.stopping).map((note) => aboutVm(vm, note));
+    waits = stopNotes(line, line.stopping).map((note) => `${vm}: ${note}`);
     if (entry?.isRestarting === true && force) await askToForceOff(bus, { own, master }, line);
     if (entry?.isRestarting === true && !force && !isRestart) progress(limitNotes({ own, master }, [line]));
     isRestart ||= entry?.isRestarting === true;

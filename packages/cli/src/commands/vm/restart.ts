@@ -71,8 +71,8 @@ async function restart(bus: Bus, vm: string, later: string[], wait: WaitOptions,
         : null;
     if (!isActive(line)) return null;
     return refusal instanceof QuorateError
-      ? `it still runs, and the order was not accepted again: ${refusal.message}`
-      : (stopNotes(line, line.stopping)[0] ?? "its guest has not shut down yet");
+      ? `${vm}: it still runs, and the order was not accepted again: ${refusal.message}`
+      : `${vm}: ${stopNotes(line, line.stopping)[0] ?? "its guest has not shut down yet"}`;
   };
   const hint = `A restart that has begun continues. While the guest still runs, this withdraws it: quorate vm start ${quotedForShell(vm)}`;
   return untilWanted(bus, bus.nodeId, { vms: [vm], wanted: "running", whyNotYet, hint }, wait);

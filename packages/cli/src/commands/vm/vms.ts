@@ -1,5 +1,4 @@
 import {
-  aboutVm,
   downNode,
   failbackText,
   fetchDevices,
@@ -165,7 +164,7 @@ export async function planVms(paths: NodeDirs, conditions: readonly string[]): P
 async function planTolerance(paths: NodeDirs): Promise<CommandResult> {
   const status = statusOf(await takeSnapshot(paths));
   const tolerance = await withVms(paths, (bus) => toleranceOf(bus, status));
-  const reasons = tolerance.left.map(({ vm, reason }) => `${aboutVm(vm, reason.message)}\n`);
+  const reasons = tolerance.left.map(({ reason }) => `${reason.message}\n`);
   return { json: tolerance, text: `${tolerance.sentence}\n${reasons.join("")}` };
 }
 

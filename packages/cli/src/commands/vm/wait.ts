@@ -2,7 +2,7 @@
 import { EXIT_CODES, type NodeId, printable, QuorateError, quotedForShell } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { durationText } from "@quorate/corosync-conf";
-import { aboutVm, fetchVmKnowledge, linesOf, type VmKnowledge, type VmLine } from "@quorate/queries";
+import { fetchVmKnowledge, linesOf, type VmKnowledge, type VmLine } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import { linesText } from "../replication/dialogue.ts";
 import { type Wanted, waitReasons } from "./wanted-state.ts";
@@ -27,7 +27,7 @@ interface Goal {
   readonly wanted: Wanted;
   /** What to do after a timeout. */
   readonly hint: string;
-  /** A further reason to wait for a VM, or null. */
+  /** A further reason to wait for a VM, as a line that names it, or null. */
   readonly whyNotYet?: (known: VmKnowledge, line: VmLine) => Promise<string | null>;
 }
 
@@ -47,7 +47,6 @@ export async function untilWanted(
   const commanded = new Set<string>();
   const printed = new Set<string>();
   const quietUntilMs = performance.now() + QUIET_MS;
-  const notes = () => [...open].map(([vm, reason]) => aboutVm(vm, reason));
 
   const update = async () => {
     const known = await fetchVmKnowledge(bus, nodeId, { vms: [...vms] });
@@ -62,7 +61,7 @@ export async function untilWanted(
       // A new master lists a VM only once its host has reported.
       const reason =
         line === undefined
-          ? "it is not listed, and may have been forgotten"
+          ? `${vm}: it is not listed, and may have been forgotten`
           : ((await whyNotYet?.(known, line)) ?? reasonOf(line));
       const isLost = known.master !== null && (line?.state === "down" || line?.state === "unknown");
       if (reason !== null && !(skipsLostHosts && isLost)) open.set(vm, reason);
@@ -76,9 +75,9 @@ export async function untilWanted(
     await update().catch((error: unknown) => {
       // A restarted service answers again within moments.
       if (!(error instanceof QuorateError) || error.exitCode !== EXIT_CODES.unreachable) throw error;
-      for (const vm of open.keys()) open.set(vm, "this node does not answer, so its state is unknown");
+      for (const vm of open.keys()) open.set(vm, `${vm}: this node does not answer, so its state is unknown`);
     });
-    for (const note of performance.now() < quietUntilMs ? [] : notes()) {
+    for (const note of performance.now() < quietUntilMs ? [] : open.values()) {
       if (!printed.has(note)) progress(`${printable(note)}\n`);
       printed.add(note);
     }
@@ -89,9 +88,10 @@ export async function untilWanted(
   if (await poll(areReached, { everyMs: POLL_MS + vms.length, limitMs })) return reached;
   throw new QuorateError(
     "REQUEST_TIMEOUT",
-    [`Not ${wanted === "running" ? "ready" : "stopped"} after ${durationText(limitMs)}:`, ...notes()].join(
-      "\n",
-    ),
+    [
+      `Not ${wanted === "running" ? "ready" : "stopped"} after ${durationText(limitMs)}:`,
+      ...open.values(),
+    ].join("\n"),
     hint,
   );
 }

@@ -11,9 +11,9 @@ import {
 
 export type Wanted = "running" | "stopped";
 
-/** Returns a function that says why a VM is not as wanted yet, or null if it is. */
+/** Returns a function that says, in a line that names the VM, why it is not as wanted yet, or null if it is. */
 export function waitReasons({ own, master }: VmKnowledge, wanted: Wanted): (line: VmLine) => string | null {
-  if (master === null) return () => "no master answers, so its state is unknown";
+  if (master === null) return ({ vm }) => `${vm}: no master answers, so its state is unknown`;
   const states = new VmStates(own, master);
   const instances = master.reports.flatMap((report) => (states.isCurrent(report) ? report.copies : []));
   const withInstance = new Set(instances.flatMap(({ vm, state }) => (state === "ended" ? [] : vm)));
@@ -25,15 +25,14 @@ export function waitReasons({ own, master }: VmKnowledge, wanted: Wanted): (line
     master.reports.some((report) => report.node === node && report.unsavedReleases?.includes(vm) === true) &&
     master.table.some((entry) => entry.vm === vm && entry.owner === null);
   return (line) => {
-    if (line.wanted !== wanted) return `its wanted state is ${line.wanted}`;
-    if (wanted === "running" && restarting.has(line.vm)) return "it is being restarted";
+    if (line.wanted !== wanted) return `${line.vm}: its wanted state is ${line.wanted}`;
+    if (wanted === "running" && restarting.has(line.vm)) return `${line.vm}: it is being restarted`;
     // While it has an owner, a start may still be under way there.
     const hasNoOwner = line.node === null || isUnsavedRelease(line);
     const isOff = line.state === "stopped" && hasNoOwner && !withInstance.has(line.vm);
     if (wanted === "running" ? isReady(line) : isOff) return null;
-    return (
-      line.blocked ?? stopNotes(line, line.stopping)[0] ?? line.troubles[0] ?? progressText(line, wanted)
-    );
+    const note = stopNotes(line, line.stopping)[0] ?? line.troubles[0] ?? progressText(line, wanted);
+    return line.blocked ?? `${line.vm}: ${note}`;
   };
 }
 
