@@ -10,7 +10,7 @@ import {
   type HandBackFacts,
   undoneRelease,
 } from "../src/commands/hand-back.ts";
-import { record } from "./support/master-bench.ts";
+import { MasterBench, record } from "./support/master-bench.ts";
 
 const STOPPED: Partial<VmRecord> = { wanted: "stopped", released: { to: null } };
 const HOLD = { id: "first", node: 2 };
@@ -42,6 +42,16 @@ describe("vm hold", () => {
     [replicated, {}, "USAGE", "node 3"],
   ])("is refused for %j and %j", (change, facts, code, hint) => {
     expect(hold(change, facts)).toThrow(refusal(code, hint));
+  });
+
+  it("names the right host if a definition has made the disk local while it waited", () => {
+    const master = new MasterBench();
+    const held = record({ ...STOPPED, storage: "local", hold: { id: "first", node: 3 } });
+    master.hosts.set(2, { copies: [], records: [held], change: {} });
+    master.replica();
+    master.advance([1, 2, 3]);
+    expect(master.orderTo(3)).toBeUndefined();
+    expect(master.state.blocked["a"]?.message).toEqual(mentioning("local disk on node 2"));
   });
 
   it("does not end the hold of another command", () => {

@@ -92,6 +92,7 @@ describe("the whole cluster under faults", () => {
     [1_700_562, "a version that was lost before the quorum-evaluator stored it may be used again"],
     [5_200_526, "an edit does not undo one that was stored just before the failover-actuator restarted"],
     [5_210_929, "a restarted failover-actuator that stalls does not adopt a gate that has closed since"],
+    [9_801_390, "a hold does not begin after a definition has made the disk local to another host"],
   ])("default seed %i: %s", (seed) => mustHold({ seed }));
 
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {

@@ -159,11 +159,15 @@ function placeHold(context: RelocatorContext, entry: VmEntry, newest: StoredReco
   const { vm, state } = entry;
   const { record } = newest;
   if (record.wanted !== "stopped" || (state.owner !== null && !isFenced(context, state.owner))) return;
+  // `vm hold` refuses that, but a definition may make a disk local while the hold waits.
+  if (record.storage === "local" && newest.node !== node) {
+    const message = `${vm} has a local disk on node ${newest.node}, so its disks can be held only there.`;
+    return block(context, vm, "VM_STORAGE_GONE", message);
+  }
   const isAble =
     candidateNodes(context).some((each) => each.node === node) &&
     !lacksStorage(context, node, record) &&
-    !lacksWatchdog(context, node, record) &&
-    (record.storage !== "local" || newest.node === node);
+    !lacksWatchdog(context, node, record);
   if (!isAble)
     return block(context, vm, "VM_STORAGE_GONE", `The disks of ${vm} cannot be used on node ${node} now.`);
   if (!mayBePlaced(context, entry, newest) || waitsForDisk(context, vm, false)) return;

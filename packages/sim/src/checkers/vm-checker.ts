@@ -245,6 +245,7 @@ export class VmChecker {
     const {
       wanted = isInitial ? "running" : "undefined",
       hold,
+      storage,
       handedBack,
     } = this.desiredRecord(hosts, vm) ?? {};
     const instanceOn = ({ up, vmKernel }: Host) => (up ? vmKernel?.instances.get(vm) : undefined);
@@ -258,8 +259,10 @@ export class VmChecker {
     }
     return hosts.flatMap((host) => {
       const instance = instanceOn(host);
+      // A hold never begins on one host once a definition has made the disk local to another. `vm hold` gives up and says so.
+      const hasDisks = storage !== "local" || newestOnDisks(hosts, vm)?.node === host.id;
       // A host that is in quarantine has no lease.
-      if (hold?.node === host.id && host.up)
+      if (hold?.node === host.id && host.up && hasDisks)
         return instance?.hold === hold.id || !host.nodeGates.open
           ? []
           : `node ${host.id} does not hold the disks of ${vm}`;
