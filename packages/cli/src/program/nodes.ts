@@ -42,13 +42,16 @@ export function addNodes(program: Command, output: NamingOutput, setAction: SetA
   const undrained = withNodeOptions(node.command("undrain"), "act")
     .description("end a node's maintenance: it gets VMs again")
     .argument("<node>", "id, name or address")
-    .option("--bring-back", "live-migrate back the VMs that left it in a drain");
+    .option("--bring-back", "live-migrate back the VMs that left it in a drain")
+    .option("--leave-local", "with --bring-back, copy no disks: leave VMs with local disks where they are");
   setAction(undrained, (options) => {
     const [name = ""] = undrained.args;
-    if (undrained.opts<{ bringBack?: boolean }>().bringBack !== true) return undrain(options, name);
-    return undrainAndBringBack(options, name, (text) => {
+    const { bringBack, leaveLocal = false } = undrained.opts<{ bringBack?: boolean; leaveLocal?: boolean }>();
+    if (bringBack !== true) return undrain(options, name);
+    const progress = (text: string) => {
       if (options.json !== true) output.write(text);
-    });
+    };
+    return undrainAndBringBack(options, name, { leaveLocal, progress });
   });
   addReboot(node, output, setAction);
   addShutdown(program, output, setAction);

@@ -52,6 +52,7 @@ export const PlannedMoveSchema = z.object({
   why: z.string(),
   fromPercent: LoadChangeSchema.describe("The load of the source."),
   toPercent: LoadChangeSchema.describe("The load of the target."),
+  withDisks: z.literal(true).optional().describe("Its local disks go along."),
 });
 export type PlannedMove = z.infer<typeof PlannedMoveSchema>;
 

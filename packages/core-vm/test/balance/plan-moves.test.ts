@@ -111,6 +111,24 @@ describe("the return after a drain", () => {
     expect([routes(plan), plan.stays.map(({ vm }) => vm)]).toEqual([["c>1"], ["b", "a"]]);
   });
 
+  it("takes local disks along only if asked to, and only if the VM fits", () => {
+    const local = (vm: string, memoryMib: number) => ({
+      ...left(vm, 2, memoryMib),
+      storage: "local" as const,
+    });
+    const master = masterOf({
+      hosts: [1000, 2000, 2000],
+      vms: [local("a", 100), local("b", 1500), left("c", 3)],
+    });
+    expect(routes(planned(master, { cause: "undrain", node: 1 }))).toEqual(["c>1"]);
+    const { moves, stays } = planned(master, { cause: "undrain", node: 1, withDisks: true });
+    expect(moves.map(({ vm, withDisks }) => [vm, withDisks])).toEqual([
+      ["a", true],
+      ["c", undefined],
+    ]);
+    expect(stays).toMatchObject([{ vm: "b", why: mentioning("memory") }]);
+  });
+
   it("leaves a VM that would fail back at once", () => {
     const plan = back({ vms: [left("a", 2)], policy: { rules: [{ vm: "a", prefer: [2], failback: true }] } });
     expect(plan).toMatchObject({ moves: [], stays: [{ vm: "a" }] });

@@ -167,7 +167,7 @@ describe.runIf(process.arch === "x64")("a move with disks", { timeout: 240_000 }
     await product.converged();
   });
 
-  it("is part of a drain, unless that is told to leave the VM", async () => {
+  it("is part of a drain and of the way back, unless those are told to leave the VM", async () => {
     const { run } = await answer();
     const drain = (...options: string[]) => succeeds(THIRD, "node", "drain", String(SOURCE), ...options);
     expect(JSON.parse(await drain("--leave-local", "--json"))).toMatchObject({ left: ["vm1"] });
@@ -175,7 +175,13 @@ describe.runIf(process.arch === "x64")("a move with disks", { timeout: 240_000 }
     await product.shell(TARGET, `rmdir '${OTHER}'`);
     expect(await drain()).toMatch(/vm1 go along: \d+ MiB.* is empty/s);
     expect([(await line())?.node, (await answer()).run]).toEqual([THIRD, run]);
-    await succeeds(THIRD, "node", "undrain", String(SOURCE));
+    const bringBack = (...options: string[]) =>
+      succeeds(THIRD, "node", "undrain", String(SOURCE), "--bring-back", ...options);
+    expect(await vi.waitFor(() => bringBack("--leave-local"), POLL)).toContain("vm1 stays where it is");
+    await expect.poll(() => product.shell(SOURCE, `ls '${OTHER}'`), POLL).not.toContain("vm1.qcow2");
+    expect(await bringBack()).toMatch(/vm1 go along: \d+ MiB.*1 VM was live-migrated/s);
+    expect([(await line())?.node, (await answer()).run]).toEqual([SOURCE, run]);
+    expect(await bringBack()).toContain("Nothing is brought back");
   });
 });
 

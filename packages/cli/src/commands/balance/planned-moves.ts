@@ -1,12 +1,7 @@
 /** What `quorate rebalance` and `quorate node undrain --bring-back` share: the master's plan, and carrying it out. */
-import {
-  type MovePlan,
-  type NodeId,
-  type OptionalCause,
-  type PlannedMove,
-  QuorateError,
-} from "@quorate/contracts";
+import { type MovePlan, type OptionalCause, type PlannedMove, QuorateError } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
+import type { MoveGoal } from "@quorate/core-vm";
 import { failureJson, masterOf, type NodeDirs } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import { type CommandResult, failureText } from "../../output.ts";
@@ -18,10 +13,8 @@ const PLAN_LIMIT_MS = 60_000;
 const READY_LIMIT_MS = 5000;
 const POLL_MS = 250;
 
-type Goal = { cause: "rebalance"; limit: number } | { cause: "undrain"; node: NodeId };
-
 /** Throws QuorateError MACHINE_BUSY if the master cannot plan at present. */
-export async function fetchPlan(bus: Bus, goal: Goal): Promise<MovePlan> {
+export async function fetchPlan(bus: Bus, goal: MoveGoal): Promise<MovePlan> {
   let refusal = { waits: "", hint: "" };
   const ask = async () => {
     const { node } = await masterOf(bus);
@@ -68,9 +61,10 @@ export async function makeMoves(
   progress: (text: string) => void,
 ): Promise<CommandResult & { json: object }> {
   const results: MoveResults = { moved: [], failed: [] };
-  for (const { vm, from, to, why } of moves) {
+  for (const { vm, from, to, why, withDisks } of moves) {
+    const options = { purpose: { cause, from, why }, ...(withDisks && { withDisks }) };
     try {
-      progress((await moveVm(paths, vm, String(to), progress, { purpose: { cause, from, why } })).text);
+      progress((await moveVm(paths, vm, String(to), progress, options)).text);
       results.moved.push(vm);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;

@@ -268,7 +268,12 @@ export const VM_QUERIES = {
     request: z.object({
       goal: z.discriminatedUnion("cause", [
         z.object({ cause: z.literal("rebalance"), limit: z.int().min(1).max(REBALANCE_MOVES_MAXIMUM) }),
-        z.object({ cause: z.literal("undrain"), node: NodeIdSchema }),
+        z.object({
+          cause: z.literal("undrain"),
+          node: NodeIdSchema,
+          /** VMs with local disks return too. A master with 1.1.0 ignores this, and lists them as staying. */
+          withDisks: z.boolean().optional(),
+        }),
       ]),
     }),
     answer: answer({

@@ -4,6 +4,7 @@ import { waitsUntil } from "@quorate/core-step";
 import { runsOnLocalDisk, runningSize } from "../../placement.ts";
 import { Layout, type Resident } from "../../planner/layout.ts";
 import { backupOf } from "../backup-waits.ts";
+import { withDisksAlong } from "../disk-moves.ts";
 import { whyNotMigratable } from "../migration-blockers.ts";
 import { forLiveMigration, whyUnlike } from "../migration-cpu.ts";
 import { isMovable } from "../move-targets.ts";
@@ -99,29 +100,31 @@ export function whyNotOptional(
   return left.get(entry.vm)?.message.replace(/\.$/, "") ?? null;
 }
 
-export function layoutOf(context: RelocatorContext): Layout {
+/** With `withDisks`, a local disk does not keep a VM on its host. */
+export function layoutOf(context: RelocatorContext, { withDisks = false } = {}): Layout {
   return new Layout({
     members: context.quorumStatus.members,
     spareVotes: context.quorumStatus.spareVotes,
     nodes: candidateNodes(context),
     fixed: fixedVms(context, []),
-    residents: residentsOf(context),
+    residents: residentsOf(context, withDisks),
     policy: context.state.config.policy,
   });
 }
 
 /** Describes the VMs that have a host. Most are never considered for a move, so the costly parts are computed on demand. */
-function residentsOf(context: RelocatorContext): Resident[] {
+function residentsOf(context: RelocatorContext, withDisks: boolean): Resident[] {
   return managedVms(context).flatMap(({ entry, newest }) => {
     const { record } = newest;
     if (!isOwned(entry) || record.wanted !== "running") return [];
     const { memoryMib, vcpus } = runningSize(record);
     const { vm, prio } = record;
     const restarted = once(() => planVmOf(context, entry, newest, true));
+    const moved = withDisks && runsOnLocalDisk(record) ? withDisksAlong(newest) : newest;
     return {
       running: { vm, memoryMib, vcpus, prio, at: entry.state.owner, only: null, avoid: [] },
-      stays: once(() => whyStays(context, entry, record)),
-      migrated: once(() => forLiveMigration(context, entry, planVmOf(context, entry, newest))),
+      stays: once(() => whyStays(context, entry, moved.record)),
+      migrated: once(() => forLiveMigration(context, entry, planVmOf(context, entry, moved))),
       restarted: record.storage === "local" || staysOnNetwork(context, record) ? null : restarted,
     };
   });

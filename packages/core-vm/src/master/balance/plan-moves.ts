@@ -1,9 +1,10 @@
 /** The plans of `quorate rebalance` and `quorate node undrain --bring-back`. They change nothing. */
 import { type MovePlan, type NodeId, type PlannedMove, rulesOf } from "@quorate/contracts";
+import { runsOnLocalDisk } from "../../placement.ts";
 import type { Layout } from "../../planner/layout.ts";
 import { planReturn } from "../../planner/plan-return.ts";
 import { Rebalancer } from "../../planner/rebalancer.ts";
-import { forecastContext, managedVms } from "../queries.ts";
+import { forecastContext, managedVms, newestRecord } from "../queries.ts";
 import type { RelocatorContext, RelocatorState } from "../state.ts";
 import { destinationOf } from "../vm-state.ts";
 import { failbackWaits } from "./failback-waits.ts";
@@ -12,7 +13,8 @@ import { healthyHosts, layoutOf, unsettledVm, type Wait, whyNoPlan } from "./opt
 /** The command leaves hosts alone whose loads differ by no more percentage points than this. */
 const EVEN_PERCENT = 5;
 
-export type MoveGoal = { cause: "rebalance"; limit: number } | { cause: "undrain"; node: NodeId };
+export type MoveGoal =
+  { cause: "rebalance"; limit: number } | { cause: "undrain"; node: NodeId; withDisks?: boolean | undefined };
 
 /** It yields after each move, so that the caller can renew its leases in between. */
 export function* planMoves(
@@ -27,7 +29,7 @@ export function* planMoves(
   const targets = healthyHosts(context);
   const wait = whyNoPlan(context) ?? whyNotNow(context, goal, targets);
   if (wait !== null) return wait;
-  const layout = layoutOf(context);
+  const layout = layoutOf(context, { withDisks: goal.cause === "undrain" && goal.withDisks === true });
   const before = targets.map((node) => ({ node, before: layout.shownPercent(node) }));
   const plan =
     goal.cause === "undrain"
@@ -86,7 +88,11 @@ function returnTo(context: RelocatorContext, layout: Layout, node: NodeId): Omit
     return [];
   });
   const plan = planReturn(layout, returning, node);
-  return { moves: plan.moves, stays: [...stays, ...plan.stays], end: "no-move" };
+  const moves = plan.moves.map((move) => {
+    const record = newestRecord(context, move.vm)?.record;
+    return record !== undefined && runsOnLocalDisk(record) ? { ...move, withDisks: true as const } : move;
+  });
+  return { moves, stays: [...stays, ...plan.stays], end: "no-move" };
 }
 
 /** Whether failback would undo the move. */
