@@ -5,6 +5,7 @@ import { OPEN_POLICY } from "../src/index.ts";
 import { stallHint } from "../src/agent/migration.ts";
 import { addSample, beginHistory, stallOf } from "../src/agent/migration-progress.ts";
 import { instance, MasterBench, OLD, record, withRunningVm } from "./support/master-bench.ts";
+import { begin, drain, fail, hostOf, receivers } from "./support/migration-steps.ts";
 
 const ALL = [1, 2, 3];
 const SECOND_US = 1_000_000;
@@ -100,49 +101,6 @@ describe("a live migration's progress", () => {
   });
 });
 
-function hostOf(master: MasterBench, node: NodeId) {
-  const host = master.hosts.get(node);
-  if (host === undefined) throw new Error(`no host ${node}`);
-  return host;
-}
-
-function drain(master: MasterBench, blocked: NodeId[]): void {
-  master.input({ kind: "config", config: { ...master.state.config, policy: { ...OPEN_POLICY, blocked } } });
-}
-
-function receivers(master: MasterBench): NodeId[] {
-  return ALL.filter((node) => master.orderTo(node)?.kind === "incoming");
-}
-
-/** Makes both hosts follow the master's orders until memory is being sent. */
-function begin(master: MasterBench): { to: NodeId; target: PlacementName } {
-  master.advance(ALL);
-  const [to = 0] = receivers(master);
-  const order = master.orderTo(to);
-  if (order?.kind !== "incoming") throw new Error("no migration was begun");
-  const migration = { to, target: order.placement };
-  hostOf(master, to).copies = [instance({ state: "incoming", placement: order.placement })];
-  master.advance(ALL);
-  hostOf(master, 2).copies = [instance({ state: "migrating", migration })];
-  master.advance(ALL);
-  return migration;
-}
-
-function fail(
-  master: MasterBench,
-  { to, target }: { to: NodeId; target: PlacementName },
-  code: string,
-): void {
-  const failure = { vm: "a", placement: OLD, move: target, code, message: "It failed.", hint: "Do this." };
-  Object.assign(hostOf(master, 2), {
-    copies: [instance()],
-    change: { ...hostOf(master, 2).change, failures: [failure] },
-  });
-  master.advance(ALL, 100_000);
-  hostOf(master, to).copies = [];
-  master.advance(ALL);
-}
-
 describe("the master, during a live migration", () => {
   it("passes an operator's bandwidth limit to the source", () => {
     const master = withRunningVm();
@@ -225,6 +183,30 @@ describe("the master, during a live migration", () => {
     master.advance(ALL, 30 * SECOND_US);
     expect([master.orderTo(2)?.kind, receivers(master)]).toEqual(["run", []]);
   });
+
+  it.each([
+    ["lost its lease", 1, true],
+    ["failover-actuator of the target host restarted", 2, true],
+    ["dropped out of the cluster", 1, false],
+  ])(
+    "names the cause of a cancellation that is over when the source reports it: %s",
+    (cause, incarnation, isMember) => {
+      const master = withRunningVm();
+      master.input({ kind: "move", vm: "a", to: 3 });
+      const migration = begin(master);
+      const ready = { ...hostOf(master, 3) };
+      const copies = [instance({ state: "incoming", placement: migration.target, confirmed: false })];
+      if (isMember) Object.assign(hostOf(master, 3), { copies, change: { incarnation } });
+      else master.fence(3, "pending");
+      master.advance(ALL, 100_000);
+      expect(master.orderTo(2)?.kind).toBe("run");
+      if (!isMember) master.back(3);
+      Object.assign(hostOf(master, 3), { copies: ready.copies });
+      master.advance(ALL, 100_000);
+      fail(master, migration, "VM_MOVE_CANCELLED");
+      expect(master.state.masterState?.refusals["a"]?.why).toEqual(mentioning(cause));
+    },
+  );
 
   it("does not restart a VM whose source cancelled by itself, and lets a drain try again", () => {
     const master = withRunningVm({ move: "live-or-restart" });

@@ -100,7 +100,10 @@ function withLastRun(context: RelocatorContext, record: VmRecord): VmRecord {
 
 /** Whether the source may send the VM: the target is ready for it, or the migration began under an earlier master. */
 function maySend(context: RelocatorContext, vm: VmId, migration: Migration): boolean {
+  return (isTargetReady(context, vm, migration) || migration.awaitsTarget === true) && !migration.cancelled;
+}
+
+export function isTargetReady(context: RelocatorContext, vm: VmId, migration: Migration): boolean {
   const target = instanceAt(context, migration.to, vm);
-  const isReady = isSameInstance(target, migration.target) && (target.confirmed || hasArrived(target));
-  return (isReady || migration.awaitsTarget === true) && !migration.cancelled;
+  return isSameInstance(target, migration.target) && (target.confirmed || hasArrived(target));
 }

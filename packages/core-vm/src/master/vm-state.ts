@@ -15,6 +15,10 @@ export interface Migration {
   cancelled: boolean;
   /** An operator cancelled the migration. */
   byOperator?: boolean;
+  /** Why else the source is ordered to keep the VM, as a clause. The cause may be over by the time that it has done so. */
+  interruption?: string;
+  /** The incarnation of the target that last reported that it is ready for the VM. */
+  readyIncarnation?: number | undefined;
   /** The migration was taken over from an earlier master, and its target has not answered this one yet. */
   awaitsTarget?: boolean;
   /** An operator's bandwidth limit for this migration. */

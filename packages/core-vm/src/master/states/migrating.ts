@@ -5,6 +5,7 @@ import { inspectEveryUs } from "../../agent/state.ts";
 import { runningSize, runsOnLocalDisk, samePlacement } from "../../placement.ts";
 import { withdrawForBackup } from "../backup-waits.ts";
 import { DRAIN_PAUSE_US } from "../migration-cancel.ts";
+import { isTargetReady } from "../orders.ts";
 import { otherHolder } from "../place.ts";
 import {
   answered,
@@ -40,6 +41,7 @@ const OFFER_AGAIN_US = 1_000_000;
 export function reviewMigrating(context: RelocatorContext, entry: OwnedEntry): void {
   if (isIn(entry, "migrating")) withdrawForBackup(context, entry);
   if (isIn(entry, "migrating")) followMove(context, entry);
+  if (isIn(entry, "migrating")) followTarget(context, entry);
   if (isIn(entry, "migrating")) reviewMove(context, entry);
   if (!isHandedOver(context, entry)) reviewPlaced(context, entry);
 }
@@ -63,6 +65,25 @@ function followMove(context: RelocatorContext, entry: MigratingEntry): void {
   updateMigration(entry, { awaitsTarget: false });
   if (!isSameInstance(instanceAt(context, migration.to, vm), migration.target))
     abortMove(context, entry, "the VM disappeared on the target host");
+}
+
+/** The source cancels a migration whose target is no longer ready, because its order changes. It does not learn why. */
+function followTarget(context: RelocatorContext, entry: MigratingEntry): void {
+  const { vm } = entry;
+  const { owner, migration } = entry.state;
+  const { to, readyIncarnation, interruption } = migration;
+  const incarnation = context.state.cluster.reports[to]?.incarnation;
+  if (isTargetReady(context, vm, migration)) {
+    if (incarnation !== readyIncarnation) updateMigration(entry, { readyIncarnation: incarnation });
+    return;
+  }
+  const isSending = instanceAt(context, owner, vm)?.migration !== undefined;
+  if (!isSending || readyIncarnation === undefined || interruption !== undefined) return;
+  const isThere = isSameInstance(instanceAt(context, to, vm), migration.target);
+  const lost = isThere ? "the target host lost its lease" : "the VM disappeared on the target host";
+  const restarted = "the failover-actuator of the target host restarted";
+  if (incarnation !== undefined)
+    updateMigration(entry, { interruption: incarnation === readyIncarnation ? lost : restarted });
 }
 
 /**
@@ -106,20 +127,20 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
   // A migrating guest cannot be asked to shut down. The target stays until the source has kept it, because the migration
   // may have completed already.
   const isToStop = !gone && record !== null && record.wanted !== "running";
-  if (isToStop && !migration.cancelled) updateMigration(entry, { cancelled: true });
+  if (isToStop) cancel(entry, "the VM is to be stopped");
   if (isFenced(context, owner)) {
     // The delay before another migration must not hold up the restart of a VM whose host is gone.
     entry.retryAtUs = context.nowUs;
     return abortMove(context, entry, "its host is gone");
   }
   if (isFenced(context, migration.to)) return abortMove(context, entry, "the target host is gone");
+  if (isLeaving(context, migration.to)) cancel(entry, "the target host is being stopped");
   // Of two hosts, one may be out of the view without being fenced. It is not readmitted while it expects the VM.
-  const isTargetOut = !context.quorumStatus.members.includes(migration.to);
-  if ((isTargetOut || isLeaving(context, migration.to)) && !migration.cancelled)
-    updateMigration(entry, { cancelled: true });
+  if (!context.quorumStatus.members.includes(migration.to))
+    cancel(entry, "the target host dropped out of the cluster");
   if (entry.state.migration.cancelled && hasSourceKeptVm(context, entry)) {
     entry.retryAtUs = context.nowUs;
-    return abortMove(context, entry, isToStop ? "the VM is to be stopped" : whyCancelled(context, migration));
+    return abortMove(context, entry, whyCancelled(entry.state.migration));
   }
   for (const node of [owner, migration.to]) {
     const failure = reportOf(context, node)?.failures.find((each) => each.vm === vm);
@@ -160,10 +181,14 @@ function completeMove(context: RelocatorContext, entry: MigratingEntry): void {
   entry.drainPausedUntilUs = 0;
 }
 
-function whyCancelled(context: RelocatorContext, { to, byOperator }: Migration): string {
-  if (byOperator === true) return "an operator cancelled it";
-  if (!context.quorumStatus.members.includes(to)) return "the target host is gone";
-  return isLeaving(context, to) ? "the target host is being stopped" : "it was cancelled";
+function cancel(entry: MigratingEntry, interruption: string): void {
+  const { migration } = entry.state;
+  if (!migration.cancelled || migration.interruption === undefined)
+    updateMigration(entry, { cancelled: true, interruption });
+}
+
+function whyCancelled({ byOperator, interruption = "it was cancelled" }: Migration): string {
+  return byOperator === true ? "an operator cancelled it" : interruption;
 }
 
 /** Whether the source has accepted the order to keep or stop the VM and is no longer migrating it. */
@@ -213,13 +238,15 @@ function refuseMove(
   const { owner, migration } = entry.state;
   const isStalled = failure.code === MOVE_STALLED && migration.byOperator !== true;
   if (migration.cancelled && !isStalled) {
-    abortMove(context, entry, whyCancelled(context, migration));
+    abortMove(context, entry, whyCancelled(migration));
     entry.retryAtUs = context.nowUs;
     return;
   }
-  abortMove(context, entry, failure.message.replace(/\.$/, ""), failure.hint);
+  const why = failure.message.replace(/\.$/, "");
   // The source also cancels by itself, for example when it loses its lease. That is no reason against another attempt.
-  if (failure.code === "VM_MOVE_CANCELLED") return;
+  if (failure.code === "VM_MOVE_CANCELLED")
+    return abortMove(context, entry, migration.interruption ?? why, failure.hint);
+  abortMove(context, entry, why, failure.hint);
   if (isLeaving(context, owner)) {
     // The guest would be just as busy during a migration to any other host.
     if (isStalled) entry.moveBroken = true;
