@@ -250,3 +250,4 @@ export {
   refuseHostsWithoutDiskMoves,
   refuseLackingTarget,
 } from "./commands/move-disks.ts";
+export { hasLocalDisk } from "./commands/adopt-replicated.ts";

@@ -189,6 +189,7 @@ describe("vm adopt --replicate", () => {
     replication: {
       to,
       lacks: new Map([1, 2, 3].map((node) => [node, nodes.includes(node) ? [`Install it on ${node}.`] : []])),
+      refusals: new Map([["full", { message: "There is no space.", hint: "Free some." }]]),
     },
   });
 
@@ -213,6 +214,13 @@ describe("vm adopt --replicate", () => {
   it("is refused for a second host that is the first, or that does not answer", () => {
     expect(() => plan([local], lacking([], 1))).toThrow(refusal("USAGE", "--to"));
     expect(() => plan([local], lacking([], 9))).toThrow(refusal("UNSAFE", "quorate status"));
+  });
+
+  it("does not adopt a domain that could not be replicated, and goes on with the others", () => {
+    const steps = plan([local, domain("full", { meaning, leaving })], lacking([]));
+    const hint = mentioning("Free some.\n", "quorate vm adopt full");
+    expect(steps).toMatchObject([{ kind: "keep" }, { kind: "stay", why: mentioning("no space"), hint }]);
+    expect(steps[1]?.replication).toBeUndefined();
   });
 
   it("asks for the setting that a VM on a NAT network needs", () => {

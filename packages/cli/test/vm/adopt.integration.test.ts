@@ -1,5 +1,5 @@
 /** What `vm adopt` does right after VM management was enabled, while the hosts begin to answer one by one. */
-import { QuorateError } from "@quorate/contracts";
+import { type DiscoveredDomain, QuorateError } from "@quorate/contracts";
 import { revisionDigest } from "@quorate/corosync-conf";
 import { known } from "@quorate/queries/test/vm-fixture";
 import type { Bus } from "@quorate/runtime";
@@ -35,8 +35,7 @@ beforeEach(async () => {
   return () => node.remove();
 });
 
-function serveVms(bus: Bus): void {
-  const domains = bus === here ? RUNNING_DOMAINS : [];
+function serveVms(bus: Bus, domains: DiscoveredDomain[] = bus === here ? RUNNING_DOMAINS : []): void {
   bus.serve("failover-actuator", "machine-discover", () => ({ domains, processor: "EPYC" }));
   bus.serve("failover-actuator", "machines", () => known({ reports: [], table: [], blocked: [] }));
 }
@@ -86,6 +85,42 @@ it("uses a host that began to answer while the master waited for its report", as
     return { to: null, why: "node 2 has not reported yet", silent: [2] };
   });
   expect(await plan()).toMatchObject(PLANNED);
+});
+
+it("leaves a domain alone that its host says could not be replicated", async () => {
+  const disks = [{ target: "vda", kind: "local", source: "/images/web5" }];
+  const meaning = { memoryMib: 512, vcpus: 1, disks, obstacles: [] };
+  serveVms(
+    here,
+    RUNNING_DOMAINS.map((domain) => ({ ...domain, state: "off", meaning })),
+  );
+  serveVms(target);
+  for (const bus of [here, target])
+    bus.serve("failover-actuator", "replication-survey", () => ({
+      lacks: [],
+      isDirectory: true,
+      freeBytes: 0,
+      sizes: [],
+    }));
+  here.serve("failover-actuator", "replication-check-unmanaged", ({ to }) => {
+    throw new QuorateError("UNSAFE", `Node ${to} is full.`, "Free some space.");
+  });
+  await Promise.all([here.barrier(), target.barrier()]);
+  const { out } = await runProgram(
+    "vm",
+    "adopt",
+    "web5",
+    "--replicate",
+    "--to",
+    "2",
+    "--yes",
+    "--json",
+    ...node.where,
+  );
+  expect(JSON.parse(out)).toMatchObject({
+    adopted: [],
+    left: [{ vm: "web5", managed: false, why: mentioning("Node 2 is full."), hint: mentioning("Free some") }],
+  });
 });
 
 it("does not wait if VM management is off", async () => {

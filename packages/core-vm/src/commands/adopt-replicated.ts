@@ -32,11 +32,17 @@ export interface ReplicationFacts {
   readonly to: NodeId | undefined;
   /** What each host lacks for DRBD, as sentences with their remedies. */
   readonly lacks: ReadonlyMap<NodeId, readonly string[]>;
+  /** Why an unmanaged domain could not be replicated after its adoption, by its name. */
+  readonly refusals: ReadonlyMap<string, Pick<QuorateError, "message" | "hint">>;
 }
 
 export type AdoptedReplication =
   | { readonly kind: "replicate"; readonly sentence: string }
   | { readonly kind: "stay"; readonly why: string; readonly hint: string };
+
+export function hasLocalDisk({ meaning }: DiscoveredDomain): boolean {
+  return meaning?.disks.some(({ kind }) => kind === "local") === true;
+}
 
 const hasOwnDisks = (record: VmRecord) => record.storage === "local" || isReplicated(record);
 
@@ -69,10 +75,7 @@ function replicationOf(
   { vm, kind, domain }: Step,
 ): AdoptedReplication | undefined {
   const record = newestRecordOf(records.flatMap((each) => (each.vm === vm ? { record: each } : [])))?.record;
-  const isLocal =
-    domain === null
-      ? record !== undefined && hasOwnDisks(record)
-      : domain.meaning?.disks.some((disk) => disk.kind === "local") === true;
+  const isLocal = domain === null ? record !== undefined && hasOwnDisks(record) : hasLocalDisk(domain);
   if (kind === "stay" || !isLocal) return undefined;
   const networks =
     domain === null && record !== undefined
@@ -88,7 +91,7 @@ function replicationOf(
   const host = to === undefined ? "a second host" : `node ${to}`;
   const sentence =
     kind === "keep"
-      ? `Then its disks and the space for them are checked. If nothing is in the way, it is live-migrated to ${host} with them, and a second copy replaces its images on node ${source.node}.`
+      ? `Then it is live-migrated to ${host} with its disks, and a second copy replaces its images on node ${source.node}.`
       : kind === "take"
         ? `Then its disks are replicated to ${host}.`
         : domain === null && record !== undefined && isReplicated(record)

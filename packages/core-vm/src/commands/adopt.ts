@@ -19,6 +19,7 @@ import {
 import type { Arrival, PlanArrival } from "../planner/plan-arrival.ts";
 import {
   type AdoptedReplication,
+  hasLocalDisk,
   managedWithOwnDisks,
   type ReplicationFacts,
   withReplications,
@@ -118,7 +119,21 @@ export function* planAdoption(facts: AdoptionFacts, names: readonly string[]): A
         "Run this on the VM's host. To find it: quorate vm discover --node NODE",
       );
   }
-  return replication === undefined ? steps : withReplications(facts, replication, steps);
+  if (replication === undefined) return steps;
+  return withReplications(facts, replication, steps).map((step) => unlessRefused(step, replication));
+}
+
+/** A domain that could not be replicated is not adopted either, so that the refused command changes nothing. */
+function unlessRefused(step: AdoptionStep, { refusals }: ReplicationFacts): AdoptionStep {
+  const { vm, domain, replication } = step;
+  const refusal = refusals.get(vm);
+  if (refusal === undefined || replication?.kind !== "replicate") return step;
+  const alone = `To adopt it without replication, which quorate vm move and quorate vm replicate --directory need first: quorate vm adopt ${quotedForShell(vm)}`;
+  return {
+    vm,
+    domain,
+    ...stay(`it could not be replicated. ${refusal.message}`, `${refusal.hint}\n${alone}`),
+  };
 }
 
 function* planDomain(
@@ -139,9 +154,7 @@ function* planDomain(
   const objection = earlier === undefined ? null : objectionToReuse(facts.hosts, earlier.record);
   if (objection !== null) return stay(objection.message, objection.hint);
   if (facts.master === null) throw noMaster();
-  const ofOlderHosts = meaning.disks.some(({ kind }) => kind === "local")
-    ? null
-    : objectionBesideOlderHost(facts, domain);
+  const ofOlderHosts = hasLocalDisk(domain) ? null : objectionBesideOlderHost(facts, domain);
   if (ofOlderHosts !== null) return stay(ofOlderHosts.message, ofOlderHosts.hint);
   const networks = networkDefault(facts.hosts).keepsNetworks === true ? meaning.hostNetworks : undefined;
   const reasons = [

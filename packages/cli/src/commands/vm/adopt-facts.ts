@@ -1,7 +1,13 @@
 /** Gathers what the plan of `vm adopt` is made from. It changes nothing. */
-import { type NodeId, QuorateError, REPLICATION_LIMIT_MS, type UnmetRequirement } from "@quorate/contracts";
+import {
+  FILE_SURVEY_LIMIT_MS,
+  type NodeId,
+  QuorateError,
+  REPLICATION_LIMIT_MS,
+  type UnmetRequirement,
+} from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { type AdoptionFacts, type AdoptionStep, planAdoption } from "@quorate/core-vm";
+import { type AdoptionFacts, type AdoptionStep, hasLocalDisk, planAdoption } from "@quorate/core-vm";
 import {
   ASK_LIMIT_MS,
   discoverDomains,
@@ -31,7 +37,11 @@ export async function settledPlan(
   const attempt = () =>
     unlessVmsOff(bus, bus.nodeId, async () => {
       const facts = await gather(bus, nodeId, names);
-      const replication = replicate && { ...replicate, lacks: await lacksForDrbd(bus, facts) };
+      const replication = replicate && {
+        ...replicate,
+        lacks: await lacksForDrbd(bus, facts),
+        refusals: await replicationRefusals(bus, facts, names, replicate.to),
+      };
       return await planNow(bus, { ...facts, replication }, names);
     });
   const plan = () => retryTransient(attempt, RECONNECTING);
@@ -58,6 +68,26 @@ async function lacksForDrbd(bus: Bus, { source, targets }: AdoptionFacts) {
     return [node, lacks] as const;
   });
   return new Map(await Promise.all(answers));
+}
+
+async function replicationRefusals(
+  bus: Bus,
+  { source }: AdoptionFacts,
+  names: readonly string[],
+  to: NodeId | undefined,
+) {
+  const refusals = new Map<string, QuorateError>();
+  for (const domain of source.domains) {
+    const { name: vm, xml, state, problem } = domain;
+    if (problem !== null || !hasLocalDisk(domain) || (names.length > 0 && !names.includes(vm))) continue;
+    const request = { vm, xml, isRunning: state !== "off", to };
+    const limitMs = REPLICATION_LIMIT_MS + 2 * FILE_SURVEY_LIMIT_MS;
+    const answer = await bus
+      .request("failover-actuator", "replication-check-unmanaged", source.node, request, limitMs)
+      .catch(asFailure);
+    if (answer instanceof QuorateError) refusals.set(vm, answer);
+  }
+  return refusals;
 }
 
 async function planNow(bus: Bus, facts: AdoptionFacts, names: readonly string[]): Promise<AdoptionStep[]> {

@@ -109,6 +109,16 @@ const HOST_REQUESTS = {
       sizes: z.array(z.int()),
     }),
   })),
+  /** Asks an unmanaged domain's host to refuse if `vm replicate` would, once that is adopted. It changes nothing. */
+  "replication-check-unmanaged": verb(() => ({
+    request: z.object({
+      vm: VmIdSchema,
+      xml: z.string(),
+      isRunning: z.boolean(),
+      to: NodeIdSchema.optional(),
+    }),
+    answer: answer({}),
+  })),
   /** Asks the VM's host whether the running VM can be switched from these disks to their DRBD devices. */
   "replication-switch-obstacle": verb(() => ({
     request: z.object({

@@ -113,7 +113,7 @@ async function resolveAll(
 }
 
 /** Resolves a domain's XML as `vm define` would, and queries libvirt only once for each network and pool. */
-function resolver({
+export function resolver({
   hypervisor: { resources },
   storage,
   definitions,

@@ -147,13 +147,22 @@ export class DiskMoves {
 
   async #survey(vm: VmId, known?: SourceFiles["media"]): Promise<{ files: SourceFiles; definition: string }> {
     const running = await this.#running(vm);
+    return { files: await this.filesOf(running, known), definition: running.digest };
+  }
+
+  /** The files that a move would carry, and what is in its way. The domain need not be managed. */
+  async filesOf(
+    running: Parameters<DiskFiles["survey"]>[0],
+    known?: SourceFiles["media"],
+  ): Promise<SourceFiles> {
+    const { vm } = running;
     const files = await this.#options.files.survey(running, known);
     const snapshots = await this.#options.hypervisor.snapshots(vm);
     // The remedy for internal snapshots comes first, because this one would hide them from libvirt.
     if (snapshots.length > 0) files.obstacles.push(snapshotObstacle(vm, snapshots));
     const shared = await this.#otherUse(files.images, ({ name }) => name === vm);
     if (shared !== null) files.obstacles.push({ ...shared, why: `${shared.why}, which a move would delete` });
-    return { files, definition: running.digest };
+    return files;
   }
 
   async #running(vm: VmId) {

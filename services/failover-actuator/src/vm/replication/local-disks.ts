@@ -5,7 +5,10 @@ import type { Bus } from "@quorate/runtime";
 import { survey, SURVEY_TIMEOUT_MS } from "./new-copy.ts";
 import type { Subject } from "./subject.ts";
 
-export function replicableDisks({ vm, known }: Subject, { isFlattened = false } = {}): LocalDisk[] {
+export function replicableDisks(
+  { vm, known }: { vm: string; known: { xml: string } },
+  { isFlattened = false } = {},
+): LocalDisk[] {
   const local = localDisksOf(known.xml, vm, { isFlattened });
   if (local.length > 0 && local.length <= DISKS_MAXIMUM) return local;
   throw new QuorateError(
@@ -19,7 +22,7 @@ export function replicableDisks({ vm, known }: Subject, { isFlattened = false } 
 
 export async function measureDisks(
   bus: Bus,
-  { vm, node }: Subject,
+  { vm, node }: Pick<Subject, "vm" | "node">,
   local: readonly LocalDisk[],
   { areMoved = false } = {},
 ): Promise<Replication["disks"]> {

@@ -9,10 +9,11 @@ import {
   type ReplicationPlan,
 } from "@quorate/contracts";
 import { refuseHostsWithoutDiskMoves, sourceCopy, type VmsLoop } from "@quorate/core-vm";
+import type { LocalDisk } from "@quorate/host";
 import type { Bus } from "@quorate/runtime";
 import { whyNotMovedWithDisks } from "../commands/move.ts";
 import { askAboutSwitch, measureDisks, replicableDisks } from "./local-disks.ts";
-import { newCopy } from "./new-copy.ts";
+import { newCopy, type WantedCopy } from "./new-copy.ts";
 import type { Subject } from "./subject.ts";
 
 type MoveFirst =
@@ -35,35 +36,37 @@ export async function planMoveFirst(
   const { needsNewProcess: why } = await askAboutSwitch(bus, subject, local);
   if (why === undefined) return null;
   const disks = await measureDisks(bus, subject, local, { areMoved: true });
-  const paths = disks.map(({ path }) => path);
   const objectionTo = async (host: NodeId) => {
     const clause = await whyNotMovedWithDisks(bus, vm, host);
     return clause === null ? null : `${vm} cannot be moved there: ${clause}.`;
   };
   try {
-    refuseHostsWithoutDiskMoves(cluster, vm);
-    const there = await newCopy(bus, cluster, {
-      vm,
-      disks,
-      from: { node, paths },
-      to,
-      directory,
-      objectionTo,
-    });
-    const sentences = await planMove(bus, vm, there.node, directory);
-    const back = await newCopy(bus, cluster, {
-      vm,
-      disks,
-      from: { ...there, paths },
-      to: node,
-      moved: local,
-    });
-    const moved = paths.map((path) => posix.join(directory ?? posix.dirname(path), posix.basename(path)));
-    return { disks, copies: [sourceCopy(there.id, there.node, moved), back], move: { why, sentences } };
+    const wanted = { vm, node, local, disks, to, directory, objectionTo };
+    const { copies, sentences } = await copiesAfterMove(bus, cluster, wanted, (host) =>
+      planMove(bus, vm, host, directory),
+    );
+    return { disks, copies, move: { why, sentences } };
   } catch (error) {
     if (error instanceof QuorateError && REFUSALS.includes(error.code)) return { why, refusal: error };
     throw error;
   }
+}
+
+/** Chooses the VM's new host, has the move to it planned, and checks the old host for the second copy. Throws QuorateError. */
+export async function copiesAfterMove(
+  bus: Bus,
+  cluster: VmsLoop["cluster"],
+  { node, local, ...wanted }: Omit<WantedCopy, "from"> & { node: NodeId; local: readonly LocalDisk[] },
+  planMoveTo: (host: NodeId) => Promise<string[]>,
+): Promise<{ copies: [DiskCopy, DiskCopy]; sentences: string[] }> {
+  const { vm, disks, directory } = wanted;
+  const paths = disks.map(({ path }) => path);
+  refuseHostsWithoutDiskMoves(cluster, vm);
+  const there = await newCopy(bus, cluster, { ...wanted, from: { node, paths } });
+  const sentences = await planMoveTo(there.node);
+  const back = await newCopy(bus, cluster, { vm, disks, from: { ...there, paths }, to: node, moved: local });
+  const moved = paths.map((path) => posix.join(directory ?? posix.dirname(path), posix.basename(path)));
+  return { copies: [sourceCopy(there.id, there.node, moved), back], sentences };
 }
 
 async function planMove(bus: Bus, vm: string, to: NodeId, directory: string | undefined): Promise<string[]> {

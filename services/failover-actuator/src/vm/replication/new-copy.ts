@@ -45,7 +45,7 @@ export function directoryOf({ paths }: Pick<DiskCopy, "paths">): string {
   return file === undefined ? DEFAULT_DIRECTORY : posix.dirname(file);
 }
 
-interface WantedCopy {
+export interface WantedCopy {
   readonly vm: string;
   readonly disks: Replication["disks"];
   /** The copy that is kept. */

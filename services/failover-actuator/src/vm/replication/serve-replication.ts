@@ -4,6 +4,7 @@ import type { VmsLoop } from "@quorate/core-vm";
 import { type LocalDisk, switchObstacle, whyNewProcess } from "@quorate/host";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import { masterTerm } from "../commands/confirm-off.ts";
+import { checkUnmanaged, type UnmanagedDeps } from "./check-unmanaged.ts";
 import { grow, type GrowDeps } from "./grow.ts";
 import { copyFilesOn } from "./new-copy.ts";
 import { replicate, type ReplicateDeps } from "./replicate.ts";
@@ -13,6 +14,7 @@ import { useCopy, type UseCopyDeps } from "./use-copy.ts";
 
 export type ReplicationDeps = GrowDeps &
   ReplicateDeps &
+  UnmanagedDeps &
   UnreplicateDeps &
   UseCopyDeps & {
     readonly vmLoop: Pick<VmsLoop, "host" | "master" | "toMaster">;
@@ -30,6 +32,7 @@ export function serveReplication(bus: Bus, deps: ReplicationDeps): BusSubscripti
     bus.serve(service, "machine-use-copy", (request) => useCopy(deps, request)),
     bus.serve(service, "machine-grow", (request) => grow(bus, deps, request)),
     bus.serve(service, "machine-restart", (request) => restart(deps, request)),
+    bus.serve(service, "replication-check-unmanaged", (request) => checkUnmanaged(bus, deps, request)),
     bus.serve(service, "replication-survey", async ({ directory, disks, areMoved = false }) => {
       const leaving = disks.map(({ path }) => ({ path, sizeBytes: 0, isCreated: true, isLeaving: areMoved }));
       const [lacks, isDirectory, freeBytes] = await Promise.all([
