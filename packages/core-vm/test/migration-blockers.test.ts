@@ -71,3 +71,24 @@ describe("a VM that libvirt would not migrate", () => {
     );
   });
 });
+
+describe("a VM that was given a NIC while it ran", () => {
+  const onNat = { kind: "network", source: "virbr0", network: "default", isPerHost: true } as const;
+  const onBridge = { kind: "bridge", source: "br0" };
+
+  it.each([
+    ["stays if that is on its host's own network", onNat, undefined, false],
+    ["migrates if its rule lets it leave that network", onNat, true, true],
+    ["migrates if that is on a bridge", onBridge, undefined, true],
+  ])("%s", (_, nic, leaveNetwork, isMoved) => {
+    const started = { definition: record().definition, gated: true, addedNics: [nic] };
+    const rules = leaveNetwork === undefined ? [] : [{ vm: "a", leaveNetwork }];
+    const master = withRunningVm({ keepsNetworks: true, started }, { policy: { ...OPEN_POLICY, rules } });
+    master.input({ kind: "move", vm: "a", to: 3 });
+    master.advance(ALL, 3_000_000);
+    expect([isReceived(master), master.state.masterState?.refusals["a"]?.why]).toEqual([
+      isMoved,
+      isMoved ? undefined : mentioning("network default", "quorate vm policy a --leave-network yes"),
+    ]);
+  });
+});

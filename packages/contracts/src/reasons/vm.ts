@@ -360,7 +360,7 @@ export const VM_DECISIONS = {
   },
   VM_NOT_MIGRATABLE: {
     weight: "important",
-    rule: "A VM stays where it is if libvirt would refuse its live migration, and its policy allows no restart.",
+    rule: "A VM stays where it is if libvirt would refuse its live migration, or a NIC was attached to its host's own network, and its policy allows no restart.",
     otherwise:
       "Without the device or feature that is named it would have been live-migrated, and with `--move live-or-restart` it would have been restarted on another host.",
   },

@@ -70,7 +70,13 @@ export const RELOCATE_AFTER_MAXIMUM_MS = 86_400_000;
 export const UNGATED_PROCESS_NOTE = "a process that libvirt started by itself";
 
 /** What a NIC is connected to. `kind` is its type, followed by that of its `<virtualport>` in parentheses. */
-const NicLinkSchema = z.object({ kind: z.string(), source: z.string(), network: z.string().optional() });
+const NicLinkSchema = z.object({
+  kind: z.string(),
+  source: z.string(),
+  network: z.string().optional(),
+  /** Each host has a separate network or bridge of that name. */
+  isPerHost: z.literal(true).optional(),
+});
 export type NicLink = z.infer<typeof NicLinkSchema>;
 
 /** What keeps every other host from starting a VM. */

@@ -26,6 +26,17 @@ export function whyKeptByNetwork({ state }: RelocatorContext, record: VmRecord):
   return networks.length === 0 ? null : `${hostNetworksText(networks)} (${leaveNetworkHint(record.vm)})`;
 }
 
+/**
+ * Returns why a NIC that was attached to the running VM rules out a live migration, as a clause, or null. It does not bind
+ * the VM, because a start on another host lacks that NIC anyway.
+ */
+export function whyKeptByAddedNic(context: RelocatorContext, record: VmRecord): string | null {
+  const added = record.started?.addedNics?.filter(({ isPerHost }) => isPerHost === true) ?? [];
+  const hostNetworks = [...new Set(added.map(({ network, source }) => network ?? source))];
+  const why = whyKeptByNetwork(context, { ...record, hostNetworks });
+  return why === null ? null : `${record.vm} was given a NIC while it ran, by which ${why}`;
+}
+
 export function hostNetworkReason({ vm, hostNetworks = [] }: VmRecord, node: NodeId): Reason {
   const message = `${vm} can run only on node ${node}, because ${hostNetworksText(hostNetworks)}. ${leaveNetworkHint(vm)}`;
   return { code: "VM_HOST_NETWORK", message, facts: { vm, node } };

@@ -2,6 +2,7 @@
 import type { NicLink } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
 import { child } from "./disk-layers.ts";
+import { isLibvirtBridge } from "./libvirt-networks.ts";
 import { parseDomain } from "./parse-domain.ts";
 import { isStartedOutside } from "./prepare-definition.ts";
 import { readNic, readUuid } from "./read-definition.ts";
@@ -58,7 +59,13 @@ function linksOf(xml: string): NicLink[] {
   return devicesOf(parseDomain(xml, "the running VM"), "interface").map((nic) => {
     const { kind, source } = readNic(nic);
     const network = attribute(child(nic, "source"), "network");
-    return { kind, source, ...(network !== "" && { network }) };
+    // A running domain's XML names a network's bridge, but not its kind.
+    return {
+      kind,
+      source,
+      ...(network !== "" && { network }),
+      ...(isLibvirtBridge(source) && { isPerHost: true }),
+    };
   });
 }
 

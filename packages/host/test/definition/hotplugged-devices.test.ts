@@ -8,6 +8,7 @@ import {
   runningTaps,
 } from "../../src/index.ts";
 import { unpreparedDisks, withPreparedDisks } from "../../src/definition/hotplugged-disks.ts";
+import { addedNics } from "../../src/definition/running-nics.ts";
 import { definitionOf, prepared } from "../hypervisor/hypervisor-suite.ts";
 import { CASES } from "./attached-nic-cases.ts";
 
@@ -113,4 +114,16 @@ it("memory and CPUs that were added to a running VM are named, and its size is t
     names: [],
     size,
   });
+});
+
+it("tells a NIC that was attached to one of the host's own networks from one on a bridge", () => {
+  const plain = definitionOf("a", 1);
+  const nics = ["virbr0", "br7"].map((bridge) =>
+    nic("bridge", "vnet0", `<source network='to-${bridge}' bridge='${bridge}'/>`),
+  );
+  const added = addedNics(plain.replace("</devices>", `${nics.join("")}</devices>`), plain);
+  expect(added.map(({ network, isPerHost }) => [network, isPerHost])).toEqual([
+    ["to-virbr0", true],
+    ["to-br7", undefined],
+  ]);
 });
