@@ -21,8 +21,7 @@ import {
   waitsForUnreadDisks,
 } from "./start-blockers/disks.ts";
 import { hugepagesOf, lacksOf, planWithFallback, withoutLacks } from "./requirements.ts";
-import { lastRunIn } from "../last-run.ts";
-import { limitMib } from "../planner/memory.ts";
+import { lastRunOf } from "./last-host.ts";
 import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "../planner/planner.ts";
 import { waitsForReadmissionBlock } from "./readmission-block.ts";
 import { waitForHost } from "./relocate-after.ts";
@@ -337,20 +336,6 @@ export function planVmOf(
     isLeaving(context, entry.state.owner)
     ? withoutLacks(vm)
     : vm;
-}
-
-export function lastRunOf(
-  context: RelocatorContext,
-  stored: StoredRecord,
-): Pick<PlanVm, "lastHost" | "ranWithMib"> {
-  const { node, withMib } = lastRunIn(stored);
-  if (withMib === 0) return { lastHost: node };
-  // 1.1.0 has not noted the figure. Its VMs keep the limit under which they were started.
-  const hostMib = reportOf(context, node)?.memoryMib ?? 0;
-  return {
-    lastHost: node,
-    ranWithMib: withMib ?? limitMib(hostMib, context.state.config.policy.memoryPercent),
-  };
 }
 
 /** Whether the host's disk takes no writes, so that it can store neither a claim nor a release. */
