@@ -115,7 +115,9 @@ describe.runIf(process.arch === "x64")("a move with disks", { timeout: 240_000 }
   ])("is undone when the failover-actuator of the %s is killed", async (_role, id) => {
     const { ended } = await beginSlowMove();
     await product.lab.signalNamed(id, "failover-actuator", "SIGKILL");
-    expect((await ended).code).not.toBe(0);
+    const { code, stderr } = await ended;
+    expect(code).not.toBe(0);
+    if (id === TARGET) expect(stderr).toContain("target host");
     await expectUndone();
   });
 
