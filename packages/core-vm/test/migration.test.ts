@@ -1,10 +1,9 @@
 import type { MigrationProgress, NodeId, Processor, PlacementName, VmRecord } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
-import { OPEN_POLICY } from "../src/index.ts";
 import { stallHint } from "../src/agent/migration.ts";
 import { addSample, beginHistory, stallOf } from "../src/agent/migration-progress.ts";
-import { instance, MasterBench, OLD, record, withRunningVm } from "./support/master-bench.ts";
+import { instance, MasterBench, record, withRunningVm } from "./support/master-bench.ts";
 import { begin, drain, fail, hostOf, receivers } from "./support/migration-steps.ts";
 
 const ALL = [1, 2, 3];
