@@ -26,6 +26,8 @@ export async function configure(host: DebianHost, variant: Variant): Promise<voi
   if (variant === "pacemaker") return;
   await host.run(readFileSync(join(ASSETS, `like-${variant}.sh`), "utf8"));
   await host.reboot();
+  // NetworkManager sets the bridge up only after the boot has ended.
+  if (variant === "el") await host.run("nm-online --wait-for-startup --quiet --timeout 120");
 }
 
 export async function jsonOf(host: DebianHost, command: string): Promise<unknown> {

@@ -42,8 +42,8 @@ describe.runIf(process.arch === "x64")("a VM that no gate can fence", () => {
     boards?.end();
   });
 
-  const ownerNow = async (): Promise<number> => {
-    const { master } = await product.converged();
+  const ownerNow = async (excused: readonly string[] = []): Promise<number> => {
+    const { master } = await product.converged(excused);
     const vms = await guestsServe(product.lab, watchers.guests, master, LIMIT_MS);
     const node = vms?.[0]?.node ?? null;
     if (node === null) throw new Error(`vm1 does not serve\n${product.logTails()}`);
@@ -112,8 +112,9 @@ describe.runIf(process.arch === "x64")("a VM that no gate can fence", () => {
     expect(await printedAnywhere([next], ["status"], "confirmed to an earlier master")).toBe(true);
     await product.shell(next, "quorate vm stop --force vm1 && quorate vm start vm1");
     await product.lab.start(confirmed);
-    await ownerNow();
+    // That host's power device still does not respond.
+    await ownerNow(["TOOL_FAILED"]);
     await product.shell(next, `quorate vm move vm1 ${confirmed}`);
-    expect(await ownerNow()).toBe(confirmed);
+    expect(await ownerNow(["TOOL_FAILED"])).toBe(confirmed);
   });
 });
