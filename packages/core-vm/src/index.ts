@@ -215,7 +215,7 @@ export {
   unknownVm,
   type VmBasis,
 } from "./commands/view.ts";
-export { endsHold, refuseHeld, refuseToHold } from "./commands/hold.ts";
+export { endsHold, refuseHeld, refuseToHold, refuseUnsavedFirmware } from "./commands/hold.ts";
 export {
   dependenciesAfterRelease,
   processToHandBack,

@@ -1,5 +1,5 @@
 /** Predicates for placements and records. Their schemas and their order are in `contracts`. */
-import type { NodeId, PlacementName, VmRecord } from "@quorate/contracts";
+import { MOVE_HOLD, type NodeId, type PlacementName, type VmRecord } from "@quorate/contracts";
 
 export const FIRST_PLACEMENT: PlacementName = { term: 0, number: 0 };
 
@@ -62,6 +62,11 @@ export function wantsInstance(record: VmRecord, owner: NodeId, placement: Placem
   const started = samePlacement(record.placement, placement) ? record.started : null;
   if (started != null && started.hold !== hold?.id) return started.hold === undefined && wanted === "running";
   return hold === undefined ? wanted === "running" : hold.node === owner && wanted === "stopped";
+}
+
+/** Whether the instance has no guest, and holds the disks of a stopped VM for their move. */
+export function isHeldForMove(record: VmRecord | null | undefined): boolean {
+  return record?.started?.hold === MOVE_HOLD;
 }
 
 /** Whether `vm release` has given the VM back to libvirt, and the process that it had then may still exist. */

@@ -54,10 +54,17 @@ describe("the request for it", () => {
     );
   });
 
-  it("is refused for a stopped VM, for the policy restart, and beside a host of unknown version", () => {
-    expect(() => ask({ released: { to: null } })).toThrow(mentioning("running"));
+  it("is refused for a VM that is about to start or to stop, for the policy restart, and beside a host of unknown version", () => {
+    expect(() => ask({ released: { to: null } })).toThrow(mentioning("about to"));
+    expect(() => ask({ wanted: "stopped" })).toThrow(mentioning("about to"));
     expect(() => ask({ move: "restart" })).toThrow(mentioning("policy"));
     expect(() => ask({}, {}, [1, 2, 3])).toThrow(mentioning("node 3"));
+  });
+
+  it("is accepted for a stopped VM with any policy, unless a command holds its disks", () => {
+    const stopped = { wanted: "stopped", released: { to: null }, move: "restart" } as const;
+    expect(ask(stopped)).toEqual({ vm: "a", from: 1, to: 2, isStopped: true });
+    expect(() => ask({ ...stopped, hold: { id: "1", node: 1 } })).toThrow(mentioning("held"));
   });
 });
 
@@ -121,13 +128,20 @@ describe("its plan", () => {
     expect(() => plan(undefined, only("/data/b.qcow2", place))).toThrow(mentioning(why));
   });
 
-  it("refuses two files of one name, a large medium, and what the source objects to", () => {
+  it("copies a medium of any size that the target has the space for", () => {
+    const withMedium = (sizeBytes: number) =>
+      plan(undefined, undefined, {
+        ...source,
+        media: [{ target: "sda", from: "/a.iso", sizeBytes, sha256: "" }],
+      });
+    expect(withMedium(GIB).at(-1)).toBe("/a.iso");
+    expect(() => withMedium(2 * GIB)).toThrow(mentioning(11_264, 10_240));
+  });
+
+  it("refuses two files of one name, and what the source objects to", () => {
     const refused = (change: Partial<SourceFiles>) => () => plan("/big", undefined, { ...source, ...change });
     const medium = { target: "sda", from: "/isos/a.qcow2", sizeBytes: MIB, sha256: "" };
     expect(refused({ media: [medium] })).toThrow(mentioning("both", "/big/a.qcow2"));
-    expect(refused({ media: [{ ...medium, sizeBytes: GIB }] })).toThrow(
-      mentioning("/isos/a.qcow2", "64 MiB"),
-    );
     expect(refused({ obstacles: [{ why: "it has snapshots", hint: "" }] })).toThrow(mentioning("snapshots"));
   });
 });

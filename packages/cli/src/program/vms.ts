@@ -152,7 +152,7 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
   }
   const moving = withNodeOptions(vm.command("move"), "act")
     .summary("move a VM to another node")
-    .description("move a VM to another node, live or by a restart (see policy), and wait until it runs there")
+    .description("move a VM to another node, live or by a restart (see policy), and wait until it is there")
     .argument("<name>")
     .argument("<node>", "id, name or address")
     .option(

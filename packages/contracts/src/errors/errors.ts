@@ -119,7 +119,7 @@ export const ERROR_TABLE = {
   NO_MEMORY: { exit: EXIT_CODES.error, meaning: "The host does not have enough memory for the VM." },
   MIGRATION_REFUSED: {
     exit: EXIT_CODES.error,
-    meaning: "A live migration failed; the VM keeps running on its current host.",
+    meaning: "A move failed; the VM stays on its current host.",
   },
   NODE_MAY_BE_ON: {
     exit: EXIT_CODES.error,

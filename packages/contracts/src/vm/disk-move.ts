@@ -1,4 +1,4 @@
-/** A live migration that takes the VM's local disks along (ADR 117). */
+/** A move that takes the VM's local disks along (ADR 117). */
 import { z } from "zod";
 
 const bytes = z.int().min(0);
@@ -37,20 +37,29 @@ export const DiskMoveSchema = z.object({
   definition: z.object({ from: z.string(), to: z.string() }),
   /** The record's `storages` for the new definition. */
   storages: z.array(z.string()),
+  /** The VM is stopped. Its instances on both hosts are holds, and Quorate copies the images instead of libvirt. */
+  isStopped: z.literal(true).optional(),
 });
 export type DiskMove = z.infer<typeof DiskMoveSchema>;
 export type MovedFiles = Pick<DiskMove, "images" | "media">;
+
+/** The id of the hold under which a stopped VM is moved. It is never a record's `hold`, so it ends with the move. */
+export const MOVE_HOLD = "00000000-0000-0000-0000-000000000000";
 
 /** The paths of the files that the move creates on its target. */
 export function createdPaths({ images, media }: MovedFiles): string[] {
   return [...images, ...media.filter(({ isCopied }) => isCopied)].map(({ to }) => to);
 }
 
-export function dataMibOf({ images }: MovedFiles): number {
-  return Math.ceil(images.reduce((sum, { usedBytes }) => sum + usedBytes, 0) / 2 ** 20);
+export function dataMibOf({ images, media }: MovedFiles): number {
+  const sizes = [
+    ...images.map((each) => each.usedBytes),
+    ...media.map((each) => (each.isCopied ? each.sizeBytes : 0)),
+  ];
+  return Math.ceil(sizes.reduce((sum, size) => sum + size, 0) / 2 ** 20);
 }
 
-/** What the source of a move says about a running VM's files. */
+/** What the source of a move says about a VM's files. */
 export const SourceFilesSchema = z.object({
   images: z.array(SourceImageSchema),
   media: z.array(SourceMediumSchema),
@@ -77,7 +86,5 @@ export const TargetPlaceSchema = z.object({
 });
 export type TargetPlace = z.infer<typeof TargetPlaceSchema>;
 
-/** A medium is copied over the bus, which suits a cloud-init image but not an installer's. */
-export const MEDIUM_LIMIT_BYTES = 64 * 2 ** 20;
 /** How long a host may take to measure images and to read media for their checksums. */
 export const FILE_SURVEY_LIMIT_MS = 300_000;

@@ -7,13 +7,14 @@ import {
   type DiskArrival,
   type DiskMove,
   isSameJson,
+  MOVE_HOLD,
   type PlacementName,
   quotedForShell,
   type VmOrder,
   type VmRecord,
 } from "@quorate/contracts";
 import { orderStep, type StepError } from "@quorate/core-step";
-import { runsOnLocalDisk, samePlacement } from "../placement.ts";
+import { isHeldForMove, runsOnLocalDisk, samePlacement } from "../placement.ts";
 import { hasStep } from "./blocked.ts";
 import type { VmFacts } from "./facts.ts";
 import { activeVms } from "./idle.ts";
@@ -50,7 +51,7 @@ export function noteLostArrival(
   { vm, placement, disks }: VmOrder & { kind: "incoming" },
 ): void {
   if (disks === undefined || samePlacement(facts.failure?.placement, placement)) return;
-  const hint = "The VM keeps running on its current host. Try again.";
+  const hint = "The VM stays on its current host. Try again.";
   facts.failure = { vm, placement, code: "VM_MOVE_CANCELLED", message: "its target was interrupted", hint };
 }
 
@@ -86,8 +87,13 @@ export function withArrivedDisks({ state }: VmContext, record: VmRecord): VmReco
   if (disks?.to !== state.config.node || to == null) return record;
   const earlier = (record.disksLeft ?? []).filter(({ node }) => node !== disks.from);
   const { soleHost: _theSource, ...rest } = record;
-  const moved = { ...rest, disksLeft: [...earlier, { node: disks.from, to }] };
-  const { definition, storages } = disks.move;
+  const { definition, storages, isStopped } = disks.move;
+  // The instance that has arrived has no guest, and the VM has no memory on this host that it could claim.
+  const held = isStopped && {
+    started: { definition: definition.to, gated: record.gated, hold: MOVE_HOLD },
+    lastRun: { node: disks.to, withMib: 0 },
+  };
+  const moved = { ...rest, ...held, disksLeft: [...earlier, { node: disks.from, to }] };
   // A definition that was stored at the last moment follows the running VM's disks, like any other.
   if (record.definition !== definition.from) return moved;
   return { ...moved, definition: definition.to, storages };
@@ -102,9 +108,12 @@ export function objectionToSend(
   const object = (message: string) => ({
     code: "VM_MOVE_CANCELLED" as const,
     message,
-    hint: `The VM keeps running on its current host. See: quorate vm show ${quotedForShell(vm)}`,
+    hint: `The VM stays on its current host. See: quorate vm show ${quotedForShell(vm)}`,
   });
   if (record === null) return null;
+  // A copy of a running guest's images would lack its later writes.
+  if (isHeldForMove(record) !== (disks?.isStopped === true))
+    return object("it was started or stopped meanwhile");
   // The order of a new master lacks the disks, and the guest would go on with files that were never filled.
   if (disks === undefined) return runsOnLocalDisk(record) ? object("its disk is on its host only") : null;
   if (record.definition !== disks.definition.from) return object("its definition was changed meanwhile");

@@ -2,6 +2,7 @@ import {
   assertNever,
   comparePlacements,
   compareRecords,
+  MOVE_HOLD,
   type PlacementName,
   type VmId,
   type VmOrder,
@@ -10,6 +11,7 @@ import {
 import { orderStep, sortedValues, wakeAt } from "@quorate/core-step";
 import {
   isGated,
+  isHeldForMove,
   nameOf,
   reliesOnWatchdog,
   runsHandedBack,
@@ -252,6 +254,8 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   // A placement for a hold never boots the guest, and neither does one that a hold has overtaken.
   const hold = (ordered.hold ?? record.hold)?.id;
   const started = facts.instance === null ? { ...fresh, ...(hold !== undefined && { hold }) } : arrived;
+  // Only the master's request keeps such a hold, so that none is left when the move has ended.
+  if (record.hold?.id === MOVE_HOLD) delete record.hold;
   // Neither does one for a tool that has given up since.
   if (ordered.onlyByTool === true && record.wanted !== "running") record.onlyByTool = true;
   const guarantee = shorterGuarantee(own?.watchdogUs, ordered.watchdogUs);
@@ -348,7 +352,7 @@ function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind
   const isPaused =
     state === "paused" && context.state.leaving !== null && facts.instance.pausedBy === undefined;
   if ((state !== "running" && !isPaused) || samePlacement(facts.migrationTried, order.target)) return;
-  if (facts.record?.unprotected !== undefined || isHold(facts)) return;
+  if (facts.record?.unprotected !== undefined || (isHold(facts) && !isHeldForMove(facts.record))) return;
   // The cancellation of the last migration would abort this one.
   if (context.state.operations[cancelKey(facts.vm)] !== undefined) return;
   if (waitsForBackup(context, facts, order)) return;

@@ -75,7 +75,7 @@ export function cancelMigration(context: VmContext, facts: VmFacts): void {
     const cancelled = {
       code: "VM_MOVE_CANCELLED" as const,
       message,
-      hint: "The VM keeps running on its current host.",
+      hint: "The VM stays on its current host.",
     };
     facts.migration = { ...migration, cancelled };
   }

@@ -39,13 +39,7 @@ export function refuseToHold({ node, record }: { node: NodeId; record: VmRecord 
       `${vm} is not stopped.`,
       `Stop it: quorate vm stop --wait ${quotedForShell(vm)}`,
     );
-  // The VM's last host tries to save the firmware state only for as long as it has the VM's newest placement.
-  if (facts.isFirmwareUnsaved)
-    throw new QuorateError(
-      "FIRMWARE_STATE_UNAVAILABLE",
-      `The UEFI variables or TPM state of ${vm} are not saved yet.`,
-      `Run quorate status on node ${node}.`,
-    );
+  refuseUnsavedFirmware(vm, node, facts.isFirmwareUnsaved);
   const copies = record.storages.flatMap(
     (storage) => facts.replications.get(replicationOfStorage(storage) ?? "")?.copies ?? [],
   );
@@ -55,5 +49,15 @@ export function refuseToHold({ node, record }: { node: NodeId; record: VmRecord 
       "USAGE",
       `This host does not have the disks of ${vm}.`,
       `Run it on node ${hosts.join(" or node ")}.`,
+    );
+}
+
+/** The VM's last host tries to save the firmware state only for as long as it has the VM's newest placement. */
+export function refuseUnsavedFirmware(vm: string, node: NodeId, isUnsaved: boolean): void {
+  if (isUnsaved)
+    throw new QuorateError(
+      "FIRMWARE_STATE_UNAVAILABLE",
+      `The UEFI variables or TPM state of ${vm} are not saved yet.`,
+      `Run quorate status on node ${node}.`,
     );
 }

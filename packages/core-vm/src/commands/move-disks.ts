@@ -2,7 +2,6 @@
 import {
   hasSafeDefaults,
   lackText,
-  MEDIUM_LIMIT_BYTES,
   type MovedFiles,
   type NodeId,
   QuorateError,
@@ -15,7 +14,8 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
-import { runsOnLocalDisk } from "../placement.ts";
+import { isHeldForMove, runsOnLocalDisk } from "../placement.ts";
+import { refuseHeld } from "./hold.ts";
 import { beingMoved } from "./move.ts";
 
 export interface DiskMoveRequest {
@@ -24,6 +24,7 @@ export interface DiskMoveRequest {
   readonly to: NodeId;
   readonly directory?: string | undefined;
   readonly bypassesCache?: true | undefined;
+  readonly isStopped?: true;
 }
 
 const MIB = 2 ** 20;
@@ -65,21 +66,23 @@ export function diskMoveRequest(
       "Name another node.",
     );
   }
-  if (record.released !== null || record.wanted !== "running")
+  refuseHeld(record);
+  const isStopped = record.wanted === "stopped" && (record.released !== null || isHeldForMove(record));
+  if (!isStopped && (record.released !== null || record.wanted !== "running"))
     throw refusal(
       request,
-      "only a running VM can take its disks along",
-      `Start it first: quorate vm start ${name}`,
+      "it is about to start or to stop",
+      `Try again when it has. See: quorate vm show ${name}`,
     );
   refuseHostsWithoutDiskMoves({ nodes, reports }, vm);
-  if (record.move === "restart") {
+  if (record.move === "restart" && !isStopped) {
     const why = "its policy allows no live migration, and only that takes disks along";
     throw refusal(request, why, `Allow it: quorate vm policy ${name} --move live`);
   }
   const moving = reports[from]?.copies.find((each) => each.vm === vm)?.migration;
   if (moving !== undefined) throw beingMoved(vm, moving.to);
   refuseUndeletedFiles(reports[to], vm);
-  return { vm, from, to, ...withDisks };
+  return { vm, from, to, ...withDisks, ...(isStopped && { isStopped }) };
 }
 
 /** A master with 1.1.0 would start the VM from the images that it has left. */
@@ -149,20 +152,15 @@ export function planDiskMove(
     return { ...medium, to: same?.path ?? path, isCopied: same === undefined };
   });
   const copied = media.filter(({ isCopied }) => isCopied);
-  const large = copied.find(({ sizeBytes }) => sizeBytes > MEDIUM_LIMIT_BYTES);
-  if (large !== undefined)
-    throw refusal(
-      request,
-      `that host lacks its medium ${large.from}, and only media of up to ${MEDIUM_LIMIT_BYTES / MIB} MiB are copied`,
-      `Copy the file to ${large.to} there, or eject it on node ${from}: virsh change-media ${quotedForShell(vm)} ${large.target} --eject`,
-    );
   refuseUnfitPlaces(
     [...images, ...copied.map((medium) => ({ ...medium, usedBytes: medium.sizeBytes }))],
     places,
     request,
   );
   const effects = [
-    `${vm} is live-migrated from node ${from} to node ${to} with its disks.`,
+    request.isStopped === true
+      ? `${vm} is moved from node ${from} to node ${to} with its disks, and stays stopped.`
+      : `${vm} is live-migrated from node ${from} to node ${to} with its disks.`,
     ...images.map(
       (image) =>
         `Disk ${image.target}, with ${mibOf(image.usedBytes)} MiB of data, becomes ${image.to} there. Afterwards ${image.from} is deleted on node ${from}.`,

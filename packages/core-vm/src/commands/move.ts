@@ -17,6 +17,8 @@ export interface MoveFacts {
   readonly obstacles: readonly string[];
   /** The groups that the move would break. */
   readonly groupWarnings: readonly string[];
+  /** The host of the VM's local disks, if it has any and is stopped. */
+  readonly stoppedOn?: NodeId | undefined;
 }
 
 export interface MovePlan extends PlanSentences {
@@ -26,15 +28,23 @@ export interface MovePlan extends PlanSentences {
 
 export function planMove(
   status: ClusterStatus,
-  { obstacles, groupWarnings }: MoveFacts,
-  { vm, to, force = false, purpose }: Omit<VmCommandOf<"move">, "kind">,
+  { obstacles, groupWarnings, stoppedOn }: MoveFacts,
+  { vm, to, force = false, purpose, withDisks }: Omit<VmCommandOf<"move">, "kind">,
 ): MovePlan {
   const own = status.vms.get(vm);
   if (own === undefined) throw unknownVm(vm);
-  refuseWithoutHost(own);
+  if (stoppedOn === undefined) refuseWithoutHost(own);
+  else if (withDisks === undefined && stoppedOn !== to) {
+    const hint = `To take it along: quorate vm move ${quotedForShell(vm)} ${to} --with-disks`;
+    throw new QuorateError(
+      "MIGRATION_REFUSED",
+      `${vm} is stopped, and its disk is on node ${stoppedOn} only.`,
+      hint,
+    );
+  }
   // Without a master, the last reports may be out of date.
-  if (status.hasMaster && runsOn(own, to)) {
-    const effects = [`${vm} runs on node ${to} already.`];
+  if (status.hasMaster && (runsOn(own, to) || stoppedOn === to)) {
+    const effects = [`${vm} ${stoppedOn === to ? "is" : "runs"} on node ${to} already.`];
     return { effects, obstacles: [], outcome: effects, notes: [], needsOrder: false };
   }
   if (force) refuseForceOnOlderHosts([own]);

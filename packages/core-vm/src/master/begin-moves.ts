@@ -37,6 +37,7 @@ import { whyNotRestarted } from "./restart-check.ts";
 import { isIn, type MasterState, type OwnedEntry, type RelocatorContext, type VmEntry } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { RETRY_MOST_US } from "./states/placed.ts";
+import { isReadyToCopy } from "./stopped-moves.ts";
 import { lacksReplicationLink, waitsForBridge } from "./unreachable.ts";
 import { changeState } from "./vm-state.ts";
 import { whyKeptByNetwork } from "./host-networks.ts";
@@ -49,6 +50,10 @@ export function beginMoves(context: RelocatorContext): void {
   const { masterState, state, quorumStatus } = context;
   const { blocked } = state.config.policy;
   for (const { entry, newest: stored } of managedVms(context)) {
+    if (masterState.moves[entry.vm]?.disks?.isStopped === true) {
+      beginStoppedMove(context, entry, stored);
+      continue;
+    }
     const takesDisks = masterState.moves[entry.vm]?.disks !== undefined;
     const newest = takesDisks ? withDisksAlong(stored) : stored;
     if (quorumStatus.disarmed) refuseWhileDisarmed(context, entry, newest);
@@ -115,6 +120,14 @@ export function beginMoves(context: RelocatorContext): void {
     const why = lost === null ? ofDisk : `because it cannot be reached there on ${lost}`;
     beginMigration(context, entry, { ...asked, to: target }, mark, why);
   }
+}
+
+function beginStoppedMove(context: RelocatorContext, entry: VmEntry, stored: StoredRecord): void {
+  const asked = context.masterState.moves[entry.vm];
+  if (asked === undefined || !isReadyToCopy(context, entry, stored, asked) || !isIn(entry, "placed")) return;
+  delete context.state.blocked[entry.vm];
+  if (waitsForSlot(context, entry, entry.state.owner) || waitsForSlot(context, entry, asked.to)) return;
+  beginMigration(context, entry, asked, undefined);
 }
 
 /**
@@ -185,7 +198,7 @@ export function beginMigration(
   // A migration that is aborted is not retried at once.
   entry.retryAtUs = nowUs + RETRY_MOST_US;
   const clause = purpose?.why ?? why;
-  const message = `${vm} is being live-migrated from node ${owner} to node ${to}${disks === undefined ? "" : " with its disks"}${clause === undefined ? "" : `, ${clause}`}.`;
+  const message = `${vm} is being ${disks?.isStopped === true ? "moved" : "live-migrated"} from node ${owner} to node ${to}${disks === undefined ? "" : " with its disks"}${clause === undefined ? "" : `, ${clause}`}.`;
   const cause = purpose === undefined ? {} : { cause: purpose.cause };
   context.recordReason(
     "VM_MOVING",

@@ -1,15 +1,33 @@
 /** The master's part in a move with disks (ADR 117). */
-import type { NodeId, VmOrder, VmRecord } from "@quorate/contracts";
+import { MOVE_HOLD, type NodeId, type VmOrder, type VmRecord } from "@quorate/contracts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { desiredOf } from "../desired.ts";
-import { samePlacement } from "../placement.ts";
+import { isHeldForMove, samePlacement } from "../placement.ts";
 import { holdsNone, isRemoved, newestRecord, reportOf } from "./queries.ts";
-import { block, type RelocatorContext } from "./state.ts";
+import { block, type RelocatorContext, type VmEntry } from "./state.ts";
+import type { Migration } from "./vm-state.ts";
 
 /** The VM as the checks for its move are to see it: its disks bind it to no host, and it is never restarted. */
 export function withDisksAlong({ node, record }: StoredRecord): StoredRecord {
   const started = record.started && { ...record.started, hasLocalDisk: false };
   return { node, record: { ...record, storage: "shared", move: "live", started } };
+}
+
+/** Returns the record with a hold on its host for as long as the stopped VM is to be moved. */
+export function withMoveHold(context: RelocatorContext, { vm, state }: VmEntry, record: VmRecord): VmRecord {
+  const isAsked = context.masterState.moves[vm]?.disks?.isStopped === true;
+  if (!isAsked && !(state.name === "migrating" && isHeldForMove(record))) return record;
+  const node = newestRecord(context, vm)?.node;
+  if (node === undefined || record.wanted !== "stopped" || record.hold !== undefined) return record;
+  return { ...record, hold: { id: MOVE_HOLD, node } };
+}
+
+/** Whether a stopped VM's move must end for a later command. No guest would correct a definition with the source's paths. */
+export function isOverruled(record: VmRecord, migration: Migration): boolean {
+  const disks = migration.disks ?? record.released?.disks?.move;
+  if (disks?.isStopped !== true && !isHeldForMove(record)) return false;
+  const isRedefined = disks !== undefined && record.definition !== disks.definition.from;
+  return isRedefined || record.wanted !== "stopped" || record.hold !== undefined;
 }
 
 /**

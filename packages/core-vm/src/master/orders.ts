@@ -2,7 +2,7 @@
 import { comparePlacements, type NodeId, type VmId, type VmOrder, type VmRecord } from "@quorate/contracts";
 import { lastRunIn } from "../last-run.ts";
 import { isGivenUp, samePlacement, wantsInstance } from "../placement.ts";
-import { formerHostOrder } from "./disk-moves.ts";
+import { formerHostOrder, withMoveHold } from "./disk-moves.ts";
 import { recordToOrder } from "./start-blockers/records.ts";
 import { hasArrived, instanceAt, isSameInstance, isSpent, newestRecord, recordAt } from "./queries.ts";
 import { entryNamed } from "./readiness.ts";
@@ -61,8 +61,9 @@ function isLeftAlone(context: RelocatorContext, vm: VmId): boolean {
 
 function ownerOrder(context: RelocatorContext, node: NodeId, entry: VmEntry): VmOrder | null {
   const { vm, placement, state } = entry;
-  const record = recordToOrder(context, vm);
-  if (record === undefined) return null;
+  const stored = recordToOrder(context, vm);
+  if (stored === undefined) return null;
+  const record = withMoveHold(context, entry, stored);
   if (isSpent(context, node, vm, placement)) return null;
   // A stranded VM is destroyed like another host's, so gate, instance and connections are gone before the placement is
   // released.

@@ -12,7 +12,7 @@ import {
 import { hostBeforeBoot, waitsForBoot } from "./cold-start.ts";
 import { waitsForDesired } from "./start-blockers/records.ts";
 import { lacksCopy, whyNoCopy } from "./disk-copies.ts";
-import { waitsForDiskTarget } from "./disk-moves.ts";
+import { waitsForDiskTarget, withMoveHold } from "./disk-moves.ts";
 import {
   disksInUse,
   disksSettledAtUs,
@@ -44,7 +44,7 @@ import { staysDownInCrashLoop } from "./restart-limit.ts";
 import { endOrderWait, noteOrderTimeout, waitsForOrder } from "./start-order.ts";
 import { fenceFor, waitsToFence } from "./storage-fence.ts";
 import { waitFor, waitForHolders, waitForDiskHost, waitForReturn, waitForToolHost } from "./wait-reasons.ts";
-import { reliesOnWatchdog, nameOf, runningSize, runsHandedBack } from "../placement.ts";
+import { isHeldForMove, reliesOnWatchdog, nameOf, runningSize, runsHandedBack } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
 import { changeState, migrationOf, restartOf } from "./vm-state.ts";
 import { hostNetworkReason, networkHostOf } from "./host-networks.ts";
@@ -61,8 +61,9 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
   const waiting: PlanVm[] = [];
   for (const { entry, newest } of managedVms(context)) {
     const { vm } = entry;
-    if (newest.record.hold !== undefined) {
-      if (!isForecast) placeHold(context, entry, newest, newest.record.hold.node);
+    const { hold } = withMoveHold(context, entry, newest.record);
+    if (hold !== undefined) {
+      if (!isForecast) placeHold(context, entry, newest, hold.node);
       continue;
     }
     if (!needsPlace(context, entry, newest.record)) {
@@ -269,7 +270,7 @@ export function fixedVms(context: RelocatorContext, waiting: readonly PlanVm[]):
     const demand = { memoryMib, vcpus, prio, only: null, avoid: [] };
     // Affinity and anti-affinity groups apply to the target of a migration, so the source is listed under another name.
     const migration = migrationOf(entry.state);
-    if (migration !== null) fixed.push({ ...demand, vm, at: migration.to });
+    if (migration !== null && !isHeldForMove(newest.record)) fixed.push({ ...demand, vm, at: migration.to });
     if (entry.plannedOn !== undefined) fixed.push({ ...demand, vm, at: entry.plannedOn });
     const name = migration === null && entry.plannedOn === undefined ? vm : `${vm} (leaving)`;
     if (entry.state.owner !== null && (wanted === "running" || runsHandedBack(newest.record)))
@@ -401,7 +402,7 @@ export function explainNoHost(context: RelocatorContext, vm: VmId, message: stri
 /** Creates a new placement, which allows one start on this host. */
 function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): void {
   const { masterState, nowUs, state } = context;
-  const isHold = newestRecord(context, entry.vm)?.record.hold !== undefined;
+  const isHold = newestRecord(context, entry.vm)?.record.wanted === "stopped";
   if (!isHold) noteOrderTimeout(context, entry);
   endOrderWait(entry);
   masterState.counter += 1;

@@ -1,5 +1,13 @@
 /** The rules of a move with disks (ADR 117), for the unit tests and the mutations. */
-import type { DesiredVm, DiskMove, PlacementName, VmInventory, VmOrder, VmRecord } from "@quorate/contracts";
+import {
+  type DesiredVm,
+  type DiskMove,
+  MOVE_HOLD,
+  type PlacementName,
+  type VmInventory,
+  type VmOrder,
+  type VmRecord,
+} from "@quorate/contracts";
 import { awaitsDisks, createVmHostState } from "../../src/index.ts";
 import { HostBench, OURS, recordAt, run } from "./host-bench.ts";
 import { instance, MasterBench, OLD, record } from "./master-bench.ts";
@@ -110,6 +118,37 @@ function orderToSource(committed: Partial<VmRecord>, isTargetLost = false): VmOr
     master.advance([1, 2]);
   }
   return master.orderTo(2);
+}
+
+const STOPPED_MOVE: DiskMove = { ...MOVE, isStopped: true };
+const STOPPED = { ...LOCAL, wanted: "stopped" } satisfies Partial<VmRecord>;
+
+/** A master that is asked to move a stopped VM from node 2 to node 3. */
+function askedToMoveStopped(): MasterBench {
+  const master = new MasterBench();
+  master.hosts.set(2, { copies: [], records: [record({ ...STOPPED, released: { to: null } })], change: {} });
+  master.replica();
+  master.advance([1, 2, 3]);
+  master.input({ kind: "move", vm: "a", to: 3, disks: STOPPED_MOVE });
+  master.advance([1, 2, 3]);
+  return master;
+}
+
+/** Node 2 reports the hold that it was ordered, with this change of its record. */
+function reportHold(master: MasterBench, change: Partial<VmRecord> = {}): MasterBench {
+  const { placement } = master.state.masterState?.table["a"] ?? { placement: OLD };
+  const started = { definition: "a", gated: false, hold: MOVE_HOLD };
+  const records = [record({ ...STOPPED, placement, started, ...change })];
+  master.hosts.set(2, { copies: [instance({ placement })], records, change: {} });
+  master.advance([1, 2, 3]);
+  return master;
+}
+
+function heldSource(): HostBench {
+  const held = { ...recordAt(OURS), ...STOPPED, hold: { id: MOVE_HOLD, node: 1 } };
+  const bench = ordered(idleHost(), { ...run(), record: held } as VmOrder);
+  bench.held.add("migrate-instance");
+  return bench;
 }
 
 export const CASES: Record<string, () => boolean> = {
@@ -234,5 +273,36 @@ export const CASES: Record<string, () => boolean> = {
     master.hosts.set(3, { copies: [], records: [], change: {} });
     master.advance([1, 2, 3]);
     return !wasEarly && master.runsAt().join() === "2";
+  },
+  "the host of a stopped VM is ordered to hold its disks, and the target to expect them only afterwards":
+    () => {
+      const master = askedToMoveStopped();
+      const order = master.orderTo(2);
+      const isHold = order?.kind === "run" && order.record.hold?.id === MOVE_HOLD;
+      return isHold && master.orderTo(3) === undefined && reportHold(master).orderTo(3)?.kind === "incoming";
+    },
+  "that hold is stored only as the instance's, and ends with the request": () => {
+    const [{ hold, started } = {} as VmRecord] = storedBy(heldSource()).records;
+    const master = askedToMoveStopped();
+    master.input({ kind: "cancel-move", vm: "a" });
+    return (
+      hold === undefined && started?.hold === MOVE_HOLD && reportHold(master).orderTo(2)?.kind === "stop"
+    );
+  },
+  "Quorate copies only the images of a held VM, and libvirt only those of a guest": () =>
+    isSending(ordered(heldSource(), migrate(STOPPED_MOVE))) &&
+    !isSending(ordered(source(), migrate(STOPPED_MOVE))) &&
+    !isSending(ordered(heldSource(), migrate(MOVE))),
+  "the target claims a stopped VM as a hold": () => {
+    const released = { to: TARGET, disks: { from: 2, to: 1, move: STOPPED_MOVE } };
+    const claim = { ...CLAIM, record: { ...recordAt(OURS), ...STOPPED, released } };
+    return storedBy(ordered(completeTarget(), claim)).records[0]?.started?.hold === MOVE_HOLD;
+  },
+  "a start, a hold or a new definition ends the move of a stopped VM": () => {
+    const hold = { id: "11111111-1111-4111-8111-111111111111", node: 2 };
+    const goesOn = (change: Partial<VmRecord>) =>
+      reportHold(reportHold(askedToMoveStopped()), { ...change, revision: 9 }).orderTo(3)?.kind ===
+      "incoming";
+    return goesOn({}) && !goesOn({ wanted: "running" }) && !goesOn({ hold }) && !goesOn({ definition: "b" });
   },
 };

@@ -46,17 +46,24 @@ export class DiskHolds {
 
   inspect(): ObservedVm[] {
     const names = existsSync(this.#directory) ? readdirSync(this.#directory) : [];
-    return names
-      .filter((name) => this.has(name))
-      .map((name) => ({ name, state: existsSync(this.#open(name)) ? "running" : "paused" }));
+    return names.filter((name) => this.has(name)).map((name) => ({ name, state: this.#stateOf(name) }));
+  }
+
+  #stateOf(vm: string): ObservedVm["state"] {
+    if (existsSync(this.#open(vm))) return "running";
+    return existsSync(this.#arrived(vm)) ? "incoming-complete" : "paused";
+  }
+
+  /** Stands for a stopped VM whose disks have all arrived, until `resume` follows the claim (ADR 117). */
+  arrive(vm: string, xml: string): void {
+    mkdirSync(this.#arrived(vm), { recursive: true, mode: 0o700 });
+    this.#define(vm, xml);
   }
 
   /** The VM's storage must be prepared. `xml` is its stored definition. */
   start(vm: string, id: string, xml: string): void {
-    const definition = join(this.#directory, vm, "definition");
     mkdirSync(this.#open(vm), { recursive: true, mode: 0o700 });
-    writeFileSync(`${definition}.new`, xml);
-    renameSync(`${definition}.new`, definition);
+    this.#define(vm, xml);
     writeFileSync(join(this.#open(vm), id), "");
   }
 
@@ -73,6 +80,7 @@ export class DiskHolds {
   /** The marker stays away, so no further command runs under a hold that was interrupted. */
   resume(vm: string): void {
     mkdirSync(this.#open(vm), { recursive: true });
+    rmSync(this.#arrived(vm), { recursive: true, force: true });
   }
 
   async destroy(vm: string): Promise<void> {
@@ -97,6 +105,16 @@ export class DiskHolds {
     ];
     const enter = ["sh", "-c", ENTER_HOLD_SCRIPT, "enter", String(vmUser(number)), marker];
     return ["unshare", "--mount", "--propagation", "slave", ...enter, ...binds, "--"];
+  }
+
+  #define(vm: string, xml: string): void {
+    const definition = join(this.#directory, vm, "definition");
+    writeFileSync(`${definition}.new`, xml);
+    renameSync(`${definition}.new`, definition);
+  }
+
+  #arrived(vm: string): string {
+    return join(this.#directory, vm, "arrived");
   }
 
   #open(vm: string): string {

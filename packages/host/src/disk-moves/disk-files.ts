@@ -20,8 +20,9 @@ import { copyHint, localFilesOf, type Obstacle, type RunningFiles } from "./move
 
 const OPTIONS = { timeoutMs: FILE_SURVEY_LIMIT_MS, ownGroup: true, isLowPriority: true } as const;
 const FILE_ID = "%i-%W";
-/** In base64, a part fits into one message on the bus. */
-const PART_BYTES = 384 * 1024;
+/** A copy has no time limit, because the core cancels one that stalls. Its tools end with this process. */
+const COPY_OPTIONS = { ...OPTIONS, timeoutMs: 2 ** 31 - 1 };
+const WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"];
 const SHARED_TYPES = /^(nfs|cifs|smb|ceph|gfs|ocfs|lustre|gpfs)/;
 
 /** `ln` replaces no file. The marker stays as a second name, and proves which file the move has created. */
@@ -40,6 +41,13 @@ const InfoSchema = z.object({
     .optional(),
 });
 const MeasureSchema = z.object({ required: z.number() });
+
+/** Where qemu-nbd or qemu-img meets a relay. The signal ends the tool. */
+interface NbdEnd {
+  readonly address: string;
+  readonly port: number;
+  readonly signal: AbortSignal;
+}
 
 const nameOf = ({ term, number }: PlacementName) => `${term}_${number}`;
 const tableOf = (placement: PlacementName) => `inet quorate_move_${nameOf(placement)}`;
@@ -113,19 +121,8 @@ export class DiskFiles {
     return { ...file, fileSystem: { device, kind, freeBytes, totalBytes } };
   }
 
-  /** Returns a part of a medium in base64. */
-  readPart(path: string, offset: number): Promise<string> {
-    const script = `dd if="$1" iflag=skip_bytes,fullblock skip="$2" bs=${PART_BYTES} count=1 status=none | base64 -w0`;
-    return this.#shell(script, path, String(offset));
-  }
-
-  /** Creates the empty images and the media, durably. Throws QuorateError if one of the paths is taken. */
-  async create(
-    placement: PlacementName,
-    files: MovedFiles,
-    user: number,
-    fetchPart: (target: string, offset: number) => Promise<string>,
-  ): Promise<void> {
+  /** Creates the empty images, durably, and the media under their hidden names. Throws QuorateError if an image's path is taken. */
+  async create(placement: PlacementName, files: MovedFiles, user: number): Promise<void> {
     const paths = createdPaths(files);
     for (const { to, format, sizeBytes, clusterBytes } of files.images) {
       const options =
@@ -133,24 +130,64 @@ export class DiskFiles {
       const script = `umask 077; : >"$1"; qemu-img create -q -f ${format} ${options} "$1" ${sizeBytes}; ${PUBLISH}`;
       await this.#shell(script, markerOf(placement, paths, to), to, String(user));
     }
-    for (const { target, to, sizeBytes, sha256 } of files.media.filter(({ isCopied }) => isCopied)) {
-      const marker = markerOf(placement, paths, to);
-      await this.#shell('umask 077; : >"$1"', marker);
-      for (let offset = 0; offset < sizeBytes; offset += PART_BYTES) {
-        const input = await fetchPart(target, offset);
-        await runToolOrThrow(this.#files, ["sh", "-ec", 'base64 -d >>"$1"', "sh", marker], {
-          ...OPTIONS,
-          input,
-        });
-      }
-      if ((await this.#checksum(marker)) !== sha256)
-        throw new QuorateError(
-          "MIGRATION_REFUSED",
-          `The medium in ${target} was changed meanwhile.`,
-          "Try again.",
-        );
-      await this.#shell(PUBLISH, marker, to, String(user));
-    }
+    // NBD counts in sectors.
+    for (const { to, sizeBytes } of files.media.filter(({ isCopied }) => isCopied))
+      await this.#shell(
+        `umask 077; : >"$1"; truncate -s ${Math.ceil(sizeBytes / 512) * 512} -- "$1"`,
+        markerOf(placement, paths, to),
+      );
+  }
+
+  /** Serves a created file over NBD, and rejects when that ends. Its hidden name cannot lead to another move's file. */
+  async serve(
+    placement: PlacementName,
+    files: MovedFiles,
+    path: string,
+    { address, port, signal }: NbdEnd,
+  ): Promise<void> {
+    const format = files.images.find(({ to }) => to === path)?.format ?? "raw";
+    const marker = markerOf(placement, createdPaths(files), path);
+    const command = ["qemu-nbd", "--persistent", "-f", format, "-b", address, "-p", String(port), marker];
+    await runToolOrThrow(this.#files, [...WITH_PARENT, ...command], { ...COPY_OPTIONS, signal });
+  }
+
+  /** Copies the data of an image and its backing files into an empty file of `serve`, durably. It makes two connections. */
+  async send(
+    image: string,
+    { address, port, signal }: NbdEnd,
+    onPercent: (percent: number) => void,
+  ): Promise<void> {
+    const [server, options] = [`nbd://${address}:${port}`, { ...COPY_OPTIONS, signal }];
+    const onOutput = (text: string) => onPercent(Number(/.*\(([\d.]+)\//s.exec(text)?.[1] ?? 0));
+    const convert = ["qemu-img", "convert", "-p", "-n", "--target-is-zero", "-O", "raw", image, server];
+    await runToolOrThrow(this.#files, [...WITH_PARENT, ...convert], { ...options, onOutput });
+    // qemu-img ignores an error of its last flush.
+    await runToolOrThrow(this.#files, ["qemu-io", "-f", "raw", "-c", "flush", server], options);
+  }
+
+  /** Gives a medium its path, once it is complete. Throws QuorateError if that is taken, or the checksum differs. */
+  async publishMedium(
+    placement: PlacementName,
+    files: MovedFiles,
+    path: string,
+    user: number,
+  ): Promise<void> {
+    const medium = files.media.find(({ to }) => to === path);
+    if (medium === undefined) return;
+    const marker = markerOf(placement, createdPaths(files), path);
+    await this.#run(["truncate", "-c", "-s", String(medium.sizeBytes), "--", marker]);
+    if ((await this.#checksum(marker)) !== medium.sha256)
+      throw new QuorateError(
+        "MIGRATION_REFUSED",
+        `The medium in ${medium.target} was changed meanwhile.`,
+        "Try again.",
+      );
+    await this.#shell(PUBLISH, marker, path, String(user));
+  }
+
+  /** Returns a text that changes when one of the files is written or replaced. */
+  stampOf(paths: readonly string[]): Promise<string> {
+    return this.#run(["stat", "-c", "%i %s %y", "--", ...paths]);
   }
 
   /** QEMU's NBD server asks for no password, and takes any number of clients. Only this user may reach it until `settle`. */

@@ -1,7 +1,7 @@
 /** Which files of a VM a move with disks concerns, and the VM's XML on the target (ADR 117). */
 import { type MovedFiles, quotedForShell, type SourceFiles } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
-import { child, children, layersOf, pathOf, targetOf } from "../definition/disk-layers.ts";
+import { child, children, type DiskLayer, layersOf, pathOf, targetOf } from "../definition/disk-layers.ts";
 import { mediumOf } from "../definition/host-differences.ts";
 import { applyResolvedVolumes } from "../definition/libvirt-volumes.ts";
 import { domainText, parseDomain } from "../definition/parse-domain.ts";
@@ -15,7 +15,8 @@ export type Obstacle = SourceFiles["obstacles"][number];
 
 export interface RunningFiles {
   readonly vm: string;
-  readonly live: string;
+  /** Null if the VM is stopped. */
+  readonly live: string | null;
   /** The definition of the VM's next start. */
   readonly definition: string;
   readonly sharedMounts: readonly string[];
@@ -28,7 +29,7 @@ interface LocalFiles {
 }
 
 export function localFilesOf({ vm, live, definition, sharedMounts }: RunningFiles): LocalFiles {
-  const running = parseDomain(withMarksOf(definition, restoreDisks(live)), vm);
+  const running = parseDomain(live === null ? definition : withMarksOf(definition, restoreDisks(live)), vm);
   const defined = parseDomain(definition, vm);
   applyResolvedVolumes(running, defined);
   const elements = devicesOf(running, "disk");
@@ -37,8 +38,10 @@ export function localFilesOf({ vm, live, definition, sharedMounts }: RunningFile
   const files: LocalFiles = { images: [], media: [], obstacles: [] };
   for (const disk of disks) {
     const element = elements.find((each) => targetOf(each) === disk.target) ?? null;
-    const format = attribute(element && child(element, "driver"), "type");
-    const obstacle = obstacleOf(vm, disk, attribute(element, "type"));
+    const format = formatOf(element);
+    const obstacle =
+      obstacleOf(vm, disk, attribute(element, "type")) ??
+      (live === null ? obstacleOfChain(vm, element) : null);
     if (obstacle !== null) files.obstacles.push(obstacle);
     else if (format === "qcow2" || format === "raw")
       files.images.push({ target: disk.target, from: disk.source, format });
@@ -59,14 +62,44 @@ export function localFilesOf({ vm, live, definition, sharedMounts }: RunningFile
     const layers = layersOf(element);
     if (from === null || isBelow(sharedMounts, from) || layers.some((each) => storageOf(each) !== null))
       continue;
-    if (layers.length === 1 && attribute(element, "type") === "file") files.media.push({ target, from });
+    // A definition need not name the backing file that is in an image's header.
+    const isAlone = layers.length === 1 && (live !== null || formatOf(element) === "raw");
+    if (isAlone && attribute(element, "type") === "file") files.media.push({ target, from });
     else
       files.obstacles.push({
-        why: `the medium in ${target} (${from}) is a device, or has a backing file`,
+        why: `the medium in ${target} (${from}) is a device, or may have a backing file`,
         hint: `Eject or detach it on the VM's host: virsh change-media ${quotedForShell(vm)} ${target} --eject`,
       });
   }
   return files;
+}
+
+function formatOf(disk: Element | null): string {
+  return attribute(disk && (child(disk, "driver") ?? child(disk, "format")), "type") || "raw";
+}
+
+/** Only libvirt knows how to open such backing images. */
+function obstacleOfChain(vm: string, disk: Element | null): Obstacle | null {
+  if (disk === null) return null;
+  const isPlain = ({ type, source }: DiskLayer) =>
+    type === "file" && ["slices", "encryption", "dataStore"].every((tag) => child(source, tag) === null);
+  if (layersOf(disk).slice(1).every(isPlain)) return null;
+  return {
+    why: `disk ${targetOf(disk)} has a backing image that is no plain file`,
+    hint: copyHint(vm, targetOf(disk)),
+  };
+}
+
+/** Names a disk for qemu-img. As for libvirt, the backing files in the definition override those in the images' headers. */
+export function imageNameOf(definition: string, target: string): string {
+  const nodeOf = (layer: Element | undefined): object | null => {
+    const [source, backing] = [layer && child(layer, "source"), layer && child(layer, "backingStore")];
+    if (layer === undefined || source == null) return null;
+    const node = { driver: formatOf(layer), file: { driver: "file", filename: pathOf(source) } };
+    return backing == null || node.driver === "raw" ? node : { ...node, backing: nodeOf(backing) };
+  };
+  const disks = devicesOf(parseDomain(definition, "the definition"), "disk");
+  return `json:${JSON.stringify(nodeOf(disks.find((each) => targetOf(each) === target)))}`;
 }
 
 export function copyHint(vm: string, target: string): string {

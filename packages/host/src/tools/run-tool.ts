@@ -47,6 +47,8 @@ export interface RunToolOptions {
   readonly outputLimitBytes?: number;
   /** Runs the tool in its own process group, so that a timeout or `signal` also kills its children. */
   readonly ownGroup?: boolean;
+  /** Gets the standard output as it is printed. */
+  readonly onOutput?: (text: string) => void;
   /** Aborting this kills the tool with TOOL_FAILED. */
   readonly signal?: AbortSignal | undefined;
   /**
@@ -171,6 +173,7 @@ function runNow(
     const tooMuch = (): void => end(toolFailed(tool, `printed more than ${limit} bytes and was killed`));
     child.stdout.setEncoding("utf8").on("data", (text: string) => {
       output += text;
+      options.onOutput?.(text);
       if (output.length > limit) tooMuch();
     });
     child.stderr.setEncoding("utf8").on("data", (text: string) => {

@@ -3,7 +3,7 @@ import { createdPaths, type MovedFiles } from "@quorate/contracts";
 import { mentioning, until } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { createRealHypervisor, type Hypervisor } from "../../src/index.ts";
-import { DiskFiles, withMovedFiles } from "../../src/resources.ts";
+import { DiskFiles, imageNameOf, withMovedFiles } from "../../src/resources.ts";
 import { runTool, runToolOrThrow } from "../../src/tools/run-tool.ts";
 import { definitionOf, prepared } from "../hypervisor/hypervisor-suite.ts";
 import { connect, type OwnLibvirtd, startLibvirtd } from "../hypervisor/isolated-libvirtd.ts";
@@ -32,7 +32,7 @@ describe("a move with disks", { timeout: 240_000 }, () => {
   const listOn = async (host: OwnLibvirtd) => (await on(host, "ls -A")).split("\n").filter(Boolean);
 
   async function survey() {
-    const live = (await hypervisor.live(["a"]))[0]?.xml ?? "";
+    const live = (await hypervisor.live(["a"]))[0]?.xml ?? null;
     return await new DiskFiles(own.context).survey({
       vm: "a",
       live,
@@ -50,10 +50,23 @@ describe("a move with disks", { timeout: 240_000 }, () => {
     };
   }
 
-  const create = (files: MovedFiles) =>
-    new DiskFiles(away.context).create(PLACEMENT, files, 0, (_target, offset) =>
-      new DiskFiles(own.context).readPart(`${IMAGES}/seed`, offset),
-    );
+  const create = (files: MovedFiles) => new DiskFiles(away.context).create(PLACEMENT, files, 0);
+
+  async function copy(files: MovedFiles, name: string, path: string): Promise<void> {
+    const ended = new AbortController();
+    const server = { address: AWAY, port: 49_201, signal: ended.signal };
+    const served = new DiskFiles(away.context).serve(PLACEMENT, files, path, server).catch(() => null);
+    try {
+      await until("the server", async () => (await on(away, "ss -Hltn sport 49201")) !== "", {
+        timeoutMs: 60_000,
+      });
+      await new DiskFiles(own.context).send(name, server, () => {});
+    } finally {
+      ended.abort();
+      await served;
+    }
+    await new DiskFiles(away.context).publishMedium(PLACEMENT, files, path, 0);
+  }
   const settle = (files: MovedFiles, isKept: boolean) =>
     new DiskFiles(away.context).settle({ placement: PLACEMENT, paths: createdPaths(files), isKept });
 
@@ -73,7 +86,7 @@ describe("a move with disks", { timeout: 240_000 }, () => {
       own,
       `qemu-img create -f qcow2 base 1G; qemu-io -c 'write -P 1 0 4M' base
       qemu-img create -f qcow2 -F qcow2 -b "$1/base" top; qemu-io -c 'write -P 2 900M 2M' top
-      truncate -s 1G raw; qemu-io -f raw -c 'write -P 3 500M 1M' raw; head -c 900K /dev/urandom >seed`,
+      truncate -s 1G raw; qemu-io -f raw -c 'write -P 3 500M 1M' raw; head -c 900001 /dev/urandom >seed`,
     );
   }, 240_000);
   afterEach(async () => {
@@ -89,6 +102,7 @@ describe("a move with disks", { timeout: 240_000 }, () => {
     const files = await plan();
     expect(files.images.map(({ usedBytes }) => Math.round(usedBytes / 2 ** 20))).toEqual([6, 1]);
     await create(files);
+    await copy(files, `${IMAGES}/seed`, `${OTHER}/seed`);
     const target = { address: AWAY, port: 49_215, libvirtSocket: away.socket };
     // With their holes, the disks would take 1000 s.
     let hasEnded = false;
@@ -129,6 +143,7 @@ describe("a move with disks", { timeout: 240_000 }, () => {
     await hypervisor.start("a", prepared("a", 1, DISKS));
     const files = await plan();
     await create(files);
+    await copy(files, `${IMAGES}/seed`, `${OTHER}/seed`);
     // Such a file on the target would pass for the disk.
     for (const host of [own, away]) await on(host, "truncate -s 1M /var/lib/libvirt/late");
     const check = async () => void (await on(own, "virsh attach-disk a /var/lib/libvirt/late vdc"));
@@ -137,6 +152,25 @@ describe("a move with disks", { timeout: 240_000 }, () => {
       hypervisor.migrate("a", { ...target, disks: { files, port: 49_214, check } }),
     ).rejects.toMatchObject({ code: "MIGRATION_REFUSED", message: mentioning("disk count") });
     expect(await on(own, "virsh domstate a")).toContain("running");
+  });
+
+  it("copies a stopped VM's disk with the backing file of its definition, whatever the header names", async () => {
+    await on(own, `qemu-img create -f qcow2 wrong 1G; qemu-img rebase -u -F qcow2 -b "$1/wrong" top`);
+    const files = await plan();
+    await create(files);
+    await copy(files, imageNameOf(DEFINITION, "vda"), `${OTHER}/top`);
+    await on(away, "qemu-img check top; qemu-io -c 'read -P 1 0 4M' -c 'read -P 2 900M 2M' top");
+    expect(Number.parseInt(await on(away, "du -sm"), 10)).toBeLessThan(10);
+  });
+
+  it("gives a medium its path only if it has the planned checksum", async () => {
+    const files = await plan();
+    await create(files);
+    await on(own, "printf changed | dd of=seed conv=notrunc");
+    await expect(copy(files, `${IMAGES}/seed`, `${OTHER}/seed`)).rejects.toThrow(
+      mentioning("hda", "changed"),
+    );
+    expect(await listOn(away)).not.toContain("seed");
   });
 
   it("replaces no file on the target, and deletes only those that it has created", async () => {

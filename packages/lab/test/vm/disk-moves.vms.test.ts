@@ -10,6 +10,7 @@ import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
 const POLL = { timeout: 90_000, interval: 500 };
 const IMAGES = "/var/lib/libvirt/images";
 const OTHER = "/var/lib/libvirt/other images";
+const COLD = "/var/lib/libvirt/stopped";
 const [SOURCE, TARGET, THIRD] = [2, 4, 8];
 
 /** What virt-install makes of a cloud image, and a second, raw disk. */
@@ -45,7 +46,7 @@ describe.runIf(process.arch === "x64")("a move with disks", { timeout: 240_000 }
       qemu-img create -f qcow2 base.qcow2 2G; qemu-io -c 'write -P 7 1G 24M' base.qcow2
       qemu-img create -f qcow2 -F qcow2 -b ${IMAGES}/base.qcow2 vm1.qcow2
       truncate -s 1G data.raw; qemu-io -f raw -c 'write -P 9 500M 4M' data.raw
-      head -c 1000K /dev/urandom > seed.iso
+      head -c 1000K /dev/urandom > seed.iso; truncate -s 100M seed.iso; echo end >> seed.iso
       cat > /tmp/vm1.xml <<"END"\n${xml}\nEND`,
     );
     await vi.waitFor(() => product.shell(SOURCE, "virsh define /tmp/vm1.xml && virsh start vm1"), POLL);
@@ -185,6 +186,83 @@ describe.runIf(process.arch === "x64")("a move with disks", { timeout: 240_000 }
     expect([(await line())?.node, (await answer()).run]).toEqual([SOURCE, run]);
     expect(await bringBack()).toContain("Nothing is brought back");
   });
+
+  describe("of a stopped VM", () => {
+    let from: number;
+    let before: { boots: string[]; files: string; number: number };
+    const boots = () =>
+      Promise.all(
+        product.ids.map((id) =>
+          product.shell(id, "cat /var/log/libvirt/qemu/vm1.log 2>/dev/null | grep -c 'starting up' || :"),
+        ),
+      );
+    const imagesOn = (id: number) =>
+      product.shell(id, "find /var/lib/libvirt -name vm1.qcow2 -o -name data.raw | sort");
+    const expectUnmoved = async () => {
+      await expect.poll(() => filesOn(TARGET, COLD), POLL).toEqual([]);
+      await expect.poll(line, POLL).toEqual({ node: null, state: "stopped" });
+      await expect.poll(() => product.shell(TARGET, "pgrep -c qemu-nbd || :"), POLL).toBe("0\n");
+      expect(await imagesOn(from)).toBe(before.files);
+    };
+
+    beforeAll(async () => {
+      from = (await line())?.node ?? SOURCE;
+      const { number } = await answer();
+      await succeeds(THIRD, "vm", "stop", "vm1", "--force", "--wait");
+      await product.shell(TARGET, `mkdir ${COLD}; rm -f ${IMAGES}/seed.iso`);
+      before = { boots: await boots(), files: await imagesOn(from), number };
+    }, 120_000);
+
+    it("shows its progress, and leaves nothing on the target when it is cancelled", async () => {
+      expect((await move(TARGET)).stderr).toContain(`quorate vm move vm1 ${TARGET} --with-disks`);
+      const { ended } = await beginSlowMove(COLD);
+      await succeeds(THIRD, "vm", "cancel", "vm1");
+      expect(await ended).toMatchObject({
+        stdout: expect.stringMatching(/disks: \d+ of \d+ MiB sent/),
+        stderr: mentioning(`stays on node ${from}`, "cancelled"),
+      });
+      await expectUnmoved();
+    });
+
+    it.each(["source", "target"])(
+      "is undone when the failover-actuator of the %s is killed",
+      async (role) => {
+        const { ended } = await beginSlowMove(COLD);
+        await product.lab.signalNamed(role === "source" ? from : TARGET, "failover-actuator", "SIGKILL");
+        expect((await ended).code).not.toBe(0);
+        await expectUnmoved();
+      },
+    );
+
+    it("fails if another program writes to an image meanwhile", async () => {
+      const { ended } = await beginSlowMove(COLD, 4);
+      await product.shell(from, "find /var/lib/libvirt -name vm1.qcow2 -exec touch {} +");
+      expect((await ended).stderr).toContain("another program");
+      await expectUnmoved();
+    });
+
+    it("copies the disks and a large medium without a guest, which later starts there with every write", async () => {
+      const checksum = await product.shell(from, `sha256sum <${IMAGES}/seed.iso`);
+      expect(await succeeds(THIRD, "vm", "move", "vm1", String(TARGET), "--with-disks", COLD)).toContain(
+        "is stopped",
+      );
+      expect(await line()).toEqual({ node: null, state: "stopped" });
+      await expect.poll(() => imagesOn(from), POLL).toBe("");
+      await expect.poll(() => filesOn(TARGET, COLD), POLL).toEqual(["data.raw", "seed.iso", "vm1.qcow2"]);
+      expect(await product.shell(TARGET, `sha256sum <${COLD}/seed.iso`)).toBe(checksum);
+      expect(Number.parseInt(await product.shell(TARGET, `du -sm ${COLD}`), 10)).toBeLessThan(34);
+      await product.shell(
+        TARGET,
+        `cd ${COLD}; qemu-img check vm1.qcow2 && qemu-io -r -c 'read -P 7 1G 24M' vm1.qcow2 && qemu-io -r -f raw -c 'read -P 9 500M 4M' data.raw`,
+      );
+      expect(await boots()).toEqual(before.boots);
+      expect(await succeeds(THIRD, "vm", "move", "vm1", String(TARGET), "--with-disks")).toContain("already");
+      await succeeds(THIRD, "vm", "start", "vm1");
+      expect((await answer()).number).toBeGreaterThan(before.number);
+      expect(await boots()).not.toEqual(before.boots);
+      expect(await product.shell(TARGET, "virsh domblklist vm1")).toContain(`${COLD}/vm1.qcow2`);
+    });
+  });
 });
 
 async function succeeds(host: number, ...args: string[]): Promise<string> {
@@ -198,9 +276,15 @@ function move(to: number, ...options: string[]) {
 }
 
 /** Resolves once data is on its way. The master refuses a move for some seconds after one has failed. */
-function beginSlowMove() {
+function beginSlowMove(directory?: string, mibPerS = 1) {
   return vi.waitFor(async () => {
-    const ended = move(TARGET, "--with-disks", "--bandwidth", "1");
+    const ended = move(
+      TARGET,
+      "--bandwidth",
+      String(mibPerS),
+      "--with-disks",
+      ...(directory ? [directory] : []),
+    );
     let result: unknown = null;
     void ended.then((each) => (result = each));
     await vi.waitUntil(
@@ -230,8 +314,8 @@ function answer() {
   return vi.waitFor(async () => AnswerSchema.parse(JSON.parse(await product.shell(THIRD, ask))), POLL);
 }
 
-async function filesOn(id: number): Promise<string[]> {
-  return (await product.shell(id, `ls -A ${IMAGES}`)).split("\n").filter((name) => name !== "");
+async function filesOn(id: number, directory = IMAGES): Promise<string[]> {
+  return (await product.shell(id, `ls -A ${directory}`)).split("\n").filter((name) => name !== "");
 }
 
 /** QEMU has the same loopback address and port on both hosts. */

@@ -4,6 +4,7 @@ import {
   isLeftUnprotected,
   keptNetworksOf,
   MARK_CAUSE_TEXTS,
+  MOVE_HOLD,
   newestRecordOf,
   type NodeId,
   quotedForShell,
@@ -81,8 +82,14 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
       instances.get(at)?.get(vm)?.placement === null ? at : [],
     );
     const isHold = record.started?.hold !== undefined;
-    const heldOn = record.hold?.node ?? (isHold ? stored.node : undefined);
-    const state = states.of(vm, node, stored.node, isHold ? undefined : instance);
+    const heldOn =
+      record.hold?.node ?? (isHold && record.started?.hold !== MOVE_HOLD ? stored.node : undefined);
+    const state = states.of(
+      vm,
+      node,
+      stored.node,
+      isHold && instance?.state !== "migrating" ? undefined : instance,
+    );
     const size = (state === "stopped" || state === "down" ? undefined : record.started?.size) ?? record;
     const migration = state === "migrating" ? instance?.migration?.progress : undefined;
     const stopping = state === "unknown" || state === "down" ? undefined : instance?.stopping;

@@ -1,5 +1,6 @@
 /** Cases for a move with disks (ADR 117). */
 import type { NodeId } from "@quorate/contracts";
+import type { NodeRef } from "../schedule.ts";
 import { LOCAL_DISK } from "../vm/initial-records.ts";
 import type { Generator } from "./generator.ts";
 import { inRounds, type Round } from "./rounds.ts";
@@ -65,8 +66,40 @@ const rollingReboot = inRounds({
   },
 });
 
+const stopped = diskMoveCase(
+  "stopped",
+  "A stopped VM is moved with its disks while hosts and processes fail, and is started in the end, or during the move.",
+  (round, { source, target, during }) => {
+    const command = (at: number, name: "start" | "stop" | "hold" | "end-hold", via: NodeRef) =>
+      round.at(at, { kind: "vm-command", vm: VM, command: name, via });
+    command(AT - 1.5, "stop", source);
+    for (let count = round.random.between(0, 2); count > 0; count -= 1) {
+      const node = round.random.pick([source, target, round.master]);
+      const tokens = round.between(0.05, 3);
+      round.oneOf(
+        () => round.crash(during(), node, round.random.pick(["actuator", "all"] as const), tokens),
+        () => crashAtStep(round, source, ["start-instance", ...SOURCE_STEPS], tokens),
+        () => crashAtStep(round, target, TARGET_STEPS, tokens),
+        () => round.pause(during(), node, "actuator", tokens),
+        () => round.isolate(during(), node, tokens),
+        () => round.diskFull(during(), node, tokens),
+        () => round.powerCut(during(), node, 0.5 + tokens),
+        () => round.at(during(), { kind: "move", target: round.random.pick(round.ids) }),
+        () => round.at(during() + 0.5, { kind: "vm-move", vm: VM, to: source, withDisks: true }),
+        () => command(during(), "start", node),
+        () => command(during(), "hold", source),
+      );
+    }
+    for (const via of round.ids) {
+      command(AT + 8, "end-hold", via);
+      command(AT + 9, "start", via);
+    }
+  },
+);
+
 export const diskMoves: readonly Generator[] = [
   rollingReboot,
+  stopped,
   diskMoveCase(
     "crash",
     "The failover-actuator of the source, the target or both crashes during a move with disks. The guest is not restarted.",

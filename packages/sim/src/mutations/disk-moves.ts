@@ -3,7 +3,7 @@ import { edit, guards, seedsOf } from "./mutation.ts";
 const VM = "packages/core-vm/src";
 const HOST = `${VM}/agent/disk-moves.ts`;
 const MASTER = `${VM}/master/disk-moves.ts`;
-const attempts = [seedsOf("disk-move-cases", 17)];
+const attempts = [seedsOf("disk-move-cases", 22)];
 
 /** The guards for a move with disks (ADR 117). */
 export const DISK_MOVE_GUARDS = guards({
@@ -89,6 +89,31 @@ export const DISK_MOVE_GUARDS = guards({
   "images-go-on-order": {
     rule: "The source deletes its images only on that order.",
     edits: edit(HOST, " && samePlacement(order.disksLeftTo, to)", ""),
+    attempts,
+  },
+  "running-guest-is-not-copied-as-stopped": {
+    rule: "Quorate copies a VM's images itself only while the instance is the move's hold.",
+    edits: edit(HOST, "isHeldForMove(record) !== (disks?.isStopped === true)", "false"),
+    attempts,
+  },
+  "stopped-vm-is-held-for-its-move": {
+    rule: "The order with which a stopped VM's move begins names a hold, so that no guest is started.",
+    edits: edit(MASTER, "{ ...record, hold: { id: MOVE_HOLD, node } }", '{ ...record, wanted: "running" }'),
+    attempts,
+  },
+  "hold-ends-with-the-move": {
+    rule: "The hold of a move is not stored as the VM's desired state, where nobody would end it.",
+    edits: edit(`${VM}/agent/instances.ts`, "record.hold?.id === MOVE_HOLD", "false"),
+    attempts,
+  },
+  "stopped-vm-arrives-as-a-hold": {
+    rule: "The target claims a stopped VM with an instance that has no guest.",
+    edits: edit(HOST, "...rest, ...held, ", "...rest, "),
+    attempts,
+  },
+  "stopped-move-is-for-one-definition": {
+    rule: "The master gives up the move of a stopped VM whose definition has changed, even before the source has heard of that.",
+    edits: edit(MASTER, "return isRedefined || ", "return "),
     attempts,
   },
   "hand-over-is-remembered": {

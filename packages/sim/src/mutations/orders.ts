@@ -80,7 +80,7 @@ export const ORDER_GUARDS = guards({
   },
   "move-without-a-host": {
     rule: "A VM without a host gets no order to move.",
-    edits: edit(MOVE, "  refuseWithoutHost(own);\n", ""),
+    edits: edit(MOVE, "refuseWithoutHost(own);", "void own;"),
     attempts,
   },
   "move-during-a-migration": {

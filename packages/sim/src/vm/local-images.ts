@@ -45,6 +45,10 @@ export class LocalImages {
     return image;
   }
 
+  find(node: NodeId, { definition }: VmRecord): LocalImage | undefined {
+    return this.on(node).get(pathOf(definition));
+  }
+
   /** The guest runs on this image. */
   write(node: NodeId, image: LocalImage | undefined): void {
     if (image === undefined) return;

@@ -1,4 +1,5 @@
 /** Simulates a live migration in libvirt's phases. It goes on if a failover-actuator dies, but loses its tunnel. */
+import { MOVE_HOLD } from "@quorate/contracts";
 import type { InheritedMigration, VmOutcome, VmStep } from "@quorate/core-vm";
 import type { LoopProcess } from "../processes/loop-process.ts";
 import { failed, type Hypervisor, startGuestWrites } from "./hypervisor.ts";
@@ -20,8 +21,52 @@ export function migrate(
   answer: (outcome: VmOutcome) => void,
 ): void {
   actuator.performIfAlive(actuator.incarnation, step.kind, () =>
-    new Migration(actuator, hypervisor, step, answer).begin(),
+    step.disks?.isStopped === true
+      ? copyStopped(actuator, hypervisor, step, answer)
+      : new Migration(actuator, hypervisor, step, answer).begin(),
   );
+}
+
+/** The actuators copy a stopped VM's image themselves, so that ends with either. The copy has what the image had at its start. */
+function copyStopped(
+  actuator: LoopProcess,
+  hypervisor: Hypervisor,
+  { vm, to, target }: Step,
+  answer: (outcome: VmOutcome) => void,
+): void {
+  const { host, incarnation } = actuator;
+  const { kernel, world } = hypervisor;
+  const source = kernel.instances.get(vm);
+  const { path = "", version = null } = source?.image ?? {};
+  const migration = { to, cancelled: false };
+  if (source !== undefined) source.migration = migration;
+  const later = (minUs: number, maxUs: number, act: () => void) =>
+    host.inThisBoot(host.random("machines").between(minUs, maxUs), () => {
+      if (source?.migration === migration) source.migration = null;
+      if (actuator.incarnation === incarnation) act();
+    });
+  later(COPY_MIN_US, COPY_MAX_US, () => {
+    const other = hypervisor.targetOf(to);
+    const image = world.localImages.on(to).get(path);
+    if (migration.cancelled || image === undefined || other?.actuator.awaitsDisks(vm, target) !== true)
+      return answer(failed("MIGRATION_FAILED"));
+    image.version = version;
+    other.vmKernel?.instances.set(vm, {
+      state: "incoming-complete",
+      execution: null,
+      migration: null,
+      hold: MOVE_HOLD,
+      image,
+    });
+    other.actuator.vmsChanged();
+    later(0, ANSWER_MAX_US, () => {
+      if (hypervisor.targetOf(to) === null) return answer(failed("MIGRATION_FAILED"));
+      kernel.end(vm, "destroyed");
+      world.countFault("vm-moved-with-disks");
+      world.countFault("vm-moved-stopped");
+      answer({ kind: "done" });
+    });
+  });
 }
 
 function canBeSent(source: GuestInstance | undefined): source is GuestInstance {

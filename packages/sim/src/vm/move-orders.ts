@@ -18,7 +18,11 @@ export function orderMove(
   const stored = loop.inventory.find(vm);
   const request = withDisks ? diskMoveRequest(loop.cluster, stored, { vm, to, withDisks: {} }) : null;
   if (request === null || stored === undefined) return loop.toMaster({ kind: "move", vm, to });
-  const image = world.hosts.get(request.from)?.vmKernel?.instances.get(vm)?.image;
+  const { from, isStopped } = request;
+  const image = isStopped
+    ? world.localImages.find(from, stored.record)
+    : world.hosts.get(from)?.vmKernel?.instances.get(vm)?.image;
   const disks = world.localImages.planMove(image, stored.record);
-  if (disks !== undefined) loop.toMaster({ kind: "move", vm, to, disks });
+  if (disks !== undefined)
+    loop.toMaster({ kind: "move", vm, to, disks: { ...disks, ...(isStopped && { isStopped }) } });
 }

@@ -30,7 +30,11 @@ const UNREAD = {
 
 export function moveVm(world: World, vm: string, to: NodeId, withDisks = false): void {
   onMaster(world, `move ${vm}`, (loop) => {
-    if (!planMove(statusOf(loop, vm), { obstacles: [], groupWarnings: [] }, { vm, to }).needsOrder) return;
+    const { node, record } = loop.inventory.find(vm) ?? {};
+    const stoppedOn = record?.wanted === "stopped" && record.storage === "local" ? node : undefined;
+    const facts = { obstacles: [], groupWarnings: [], stoppedOn };
+    if (!planMove(statusOf(loop, vm), facts, { vm, to, withDisks: withDisks ? {} : undefined }).needsOrder)
+      return;
     orderMove(world, loop, vm, to, withDisks);
   });
 }

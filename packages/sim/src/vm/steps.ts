@@ -202,9 +202,9 @@ function inspect(
     const listed = [...kernel.instances].filter(([vm]) => !hasReleasedEnded(host, vm));
     const ended = [...kernel.ends].filter(([vm]) => vms.includes(vm) && !kernel.instances.has(vm));
     const ends = Object.fromEntries(ended.map(([vm, { how }]) => [vm, how]));
-    const instances = listed.map(([vm, { state, hasDiskError, migration }]) => ({
+    const instances = listed.map(([vm, { state, hasDiskError, migration, hold }]) => ({
       vm,
-      state: state === "running" && migration !== null ? ("migrating" as const) : state,
+      state: state === "running" && migration !== null && hold === undefined ? ("migrating" as const) : state,
       ...(state === "paused" && !kernel.pausedByUs.has(vm) && hasDiskError !== true
         ? { held: true as const }
         : {}),

@@ -11,7 +11,6 @@ import {
 import { type identityOf, type InstanceEnd, isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-vm";
 import { type Hypervisor, type ObservedVm, type VmGate, vmNumber, prepareDefinition } from "@quorate/host";
 import {
-  type DiskFiles,
   type DiskHolds,
   type DiskPresence,
   refuseUngatedNetworks,
@@ -49,8 +48,7 @@ export interface VmDeps {
   readonly presence: Pick<DiskPresence, "doubtsBeforeStart">;
   readonly storage: VmStorage;
   readonly migrations: Pick<Migrations, "send" | "awaitEnd" | "inherited" | "forget" | "cancel">;
-  readonly diskMoves: Pick<DiskMoves, "prepareArrival" | "deleteImages">;
-  readonly diskFiles: Pick<DiskFiles, "settle">;
+  readonly diskMoves: Pick<DiskMoves, "prepareArrival" | "deleteImages" | "settle">;
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
   guard(): Pick<GuardWatch, "whileStarting" | "expectArrival">;
   followsTools(): boolean;
@@ -196,14 +194,16 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       await hypervisor.askToShutDown(step.vm);
       return DONE;
     case "migrate-instance":
-      await deps.domains().prepareMigration(step.vm);
+      if (step.disks?.isStopped !== true) await deps.domains().prepareMigration(step.vm);
       await deps.migrations.send(step);
+      // libvirt ends the source of a live migration, and the core relies on that.
+      if (step.disks?.isStopped === true) await deps.holds.destroy(step.vm);
       return DONE;
     case "cancel-migration":
       await deps.migrations.cancel(step.vm);
       return DONE;
     case "settle-arrival":
-      await deps.diskFiles.settle(step);
+      await deps.diskMoves.settle(step);
       return DONE;
     case "delete-images":
       await deps.diskMoves.deleteImages(step.vm, step.images);
@@ -343,13 +343,19 @@ async function start(
   if (step.kind === "receive-instance") {
     const runs = deps.definitions.peek(runningDefinition(step.record));
     if (runs !== undefined) deps.hypervisor.claim(runs.parsed);
+    const { vm, from, disks: arriving } = step;
+    const createFiles = () =>
+      arriving && deps.diskMoves.prepareArrival(vm, from, arriving.placement, arriving.move);
+    if (arriving?.move.isStopped === true) {
+      await createFiles();
+      return DONE;
+    }
     if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);
     if (runs !== undefined) await refuseBypassedPorts(runs.parsed, deps.hypervisor);
     if (runs !== undefined) await deps.firmware().expectArrival(runs.xml);
     await deps.storage.prepareArrival(step.record, step.from);
     await deps.hypervisor.receive();
-    if (step.disks)
-      await deps.diskMoves.prepareArrival(step.vm, step.from, step.disks.placement, step.disks.move);
+    await createFiles();
     deps.guard().expectArrival(step.vm);
     if (runs !== undefined) await deps.hypervisor.copyBootFiles(step.vm, runs.xml);
     return DONE;

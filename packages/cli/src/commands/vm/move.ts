@@ -61,7 +61,7 @@ function disksOption(withDisks: MoveOptions["withDisks"]): { directory?: string 
   throw new QuorateError("USAGE", message, "For example: --with-disks /var/lib/libvirt/images");
 }
 
-/** Moves a VM according to its policy, and waits until it runs on the target or the move has failed. */
+/** Moves a VM according to its policy, and waits until it is on the target or the move has failed. */
 export async function moveVm(
   paths: NodeDirs,
   name: string,
@@ -85,7 +85,8 @@ export async function moveTo(
 ): Promise<CommandResult> {
   const { nodeId } = bus;
   const known = await fetchNamedVms(bus, nodeId, [name]);
-  const { vm } = lineOf(vmLines(known.own, known.master), name);
+  const { vm, wanted } = lineOf(vmLines(known.own, known.master), name);
+  const isStopped = withDisks !== undefined && wanted === "stopped";
   const began = performance.now();
   const command = { kind: "move", vm, to, force, bandwidthMibPerS: bandwidth, purpose, withDisks } as const;
   if (options.dryRun === true) {
@@ -118,11 +119,12 @@ export async function moveTo(
     if (entry?.isRestarting === true && !force && !isRestart) progress(limitNotes({ own, master }, [line]));
     isRestart ||= entry?.isRestarting === true;
     progress(forced.news({ own, master }, vm));
-    if (runsOn(line, to)) {
+    const hasArrivedStopped = isStopped && line.keeper === to && entry?.owner === null;
+    if (runsOn(line, to) || hasArrivedStopped) {
       const tookMs = Math.round(nowMs - began);
       return {
         json: { vm, node: to, tookMs, ...forced.json(vm), ...(warnings.length === 0 ? {} : { warnings }) },
-        text: `${vm} runs on node ${to}; it took ${(tookMs / 1000).toFixed(1)} s.\n`,
+        text: `${vm} ${hasArrivedStopped ? "is stopped, and is now" : "runs"} on node ${to}; it took ${(tookMs / 1000).toFixed(1)} s.\n`,
       };
     }
     // During a change of master no node reports the move. The next master takes it over.
@@ -131,6 +133,7 @@ export async function moveTo(
       to,
       hasBegun: begun,
       isUnplaced: entry?.owner === null,
+      isStopped,
       refusal: master?.refusedMoves?.find((each) => each.vm === vm && each.to === to)?.why,
       hint: entry?.moveFailure?.hint,
     });

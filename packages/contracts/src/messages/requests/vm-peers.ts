@@ -64,7 +64,7 @@ export const VM_PEER_REQUESTS = {
       disksPort: z.int().optional(),
     }),
   })),
-  /** Describes the local files of a VM that runs on this host, for a move with disks. It changes nothing. */
+  /** Describes the local files of a VM of this host, for a move with disks. It changes nothing. */
   "machine-source-files": verb(() => ({
     request: z.object({ vm: VmIdSchema }),
     answer: answer({ files: SourceFilesSchema, definition: z.string() }),
@@ -76,10 +76,20 @@ export const VM_PEER_REQUESTS = {
     }),
     answer: answer({ places: z.array(TargetPlaceSchema) }),
   })),
-  /** Returns a part of the medium in one drive of a running VM, in base64. It is empty at the medium's end. */
-  "machine-medium": verb(() => ({
-    request: z.object({ vm: VmIdSchema, target: z.string(), offset: z.int().min(0) }),
-    answer: answer({ data: z.string() }),
+  /** Asks the target of such a move for a relay that leads to an NBD server for one of the files that it has created. */
+  "machine-receive-file": verb(() => ({
+    request: z.object({
+      vm: VmIdSchema,
+      placement: PlacementNameSchema,
+      path: AbsolutePathSchema,
+      relay: MigrationRelaySchema,
+    }),
+    answer: answer({ port: z.int() }),
+  })),
+  /** Says that this file is complete and flushed. */
+  "machine-file-sent": verb(() => ({
+    request: z.object({ vm: VmIdSchema, placement: PlacementNameSchema, path: AbsolutePathSchema }),
+    answer: answer({}),
   })),
   /** Locates a device, a logical volume or a volume group of this host on a SAN. */
   "storage-find": verb(() => ({

@@ -2,8 +2,9 @@ import { type InstanceFailure, isOptionalMove, type NodeId, startLimitMs } from 
 import { waitsUntil, wakeAt } from "@quorate/core-step";
 import { MOVE_STALLED } from "../../agent/migration.ts";
 import { inspectEveryUs } from "../../agent/state.ts";
-import { runningSize, runsOnLocalDisk, samePlacement } from "../../placement.ts";
+import { isHeldForMove, runningSize, runsOnLocalDisk, samePlacement } from "../../placement.ts";
 import { withdrawForBackup } from "../backup-waits.ts";
+import { isOverruled } from "../disk-moves.ts";
 import { DRAIN_PAUSE_US } from "../migration-cancel.ts";
 import { isTargetReady } from "../orders.ts";
 import { otherHolder } from "../place.ts";
@@ -96,6 +97,8 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
   const record = newestRecord(context, vm)?.record ?? null;
   const source = recordAt(context, owner, vm);
   const gone = source !== null && samePlacement(source.placement, placement) && source.released !== null;
+  if (record !== null && isOverruled(record, migration))
+    return abortMove(context, entry, "another command was given for the VM");
   if (gone && holdsNone(context, owner, vm)) {
     const instance = instanceAt(context, migration.to, vm);
     const complete = isSameInstance(instance, migration.target) && instance.state === "incoming-complete";
@@ -126,7 +129,7 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
   }
   // A migrating guest cannot be asked to shut down. The target stays until the source has kept it, because the migration
   // may have completed already.
-  const isToStop = !gone && record !== null && record.wanted !== "running";
+  const isToStop = !gone && record !== null && record.wanted !== "running" && !isHeldForMove(record);
   if (isToStop) cancel(entry, "the VM is to be stopped");
   if (isFenced(context, owner)) {
     // The delay before another migration must not hold up the restart of a VM whose host is gone.
@@ -167,7 +170,8 @@ function canLook(context: RelocatorContext, node: NodeId): boolean {
 function completeMove(context: RelocatorContext, entry: MigratingEntry): void {
   const { vm } = entry;
   const { owner, migration } = entry.state;
-  const message = `${vm} was live-migrated from node ${owner} to node ${migration.to}.`;
+  const how = migration.disks?.isStopped === true ? "moved" : "live-migrated";
+  const message = `${vm} was ${how} from node ${owner} to node ${migration.to}.`;
   context.recordReason("VM_MOVED", message, { vm, from: owner, to: migration.to });
   changeState(context, entry, { name: "placed", owner: migration.to });
   entry.placement = migration.target;

@@ -1,6 +1,7 @@
 import { doubtsOf } from "@quorate/contracts";
 import { backOffUs, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../../placement.ts";
+import { withMoveHold } from "../disk-moves.ts";
 import { candidateNodes, lacksDisk } from "../place.ts";
 import { newestRecord } from "../queries.ts";
 import { endsOf, noteCrash, setEnds } from "../restart-limit.ts";
@@ -19,7 +20,11 @@ export function reviewPlaced(context: RelocatorContext, entry: OwnedEntry): void
   if (end === null) return;
   dropOwner(context, entry);
   const record = newestRecord(context, vm)?.record;
-  if (record?.hold !== undefined && end.code !== undefined) {
+  if (
+    record !== undefined &&
+    withMoveHold(context, entry, record).hold !== undefined &&
+    end.code !== undefined
+  ) {
     entry.retryAtUs = context.nowUs + RETRY_MOST_US;
     block(
       context,

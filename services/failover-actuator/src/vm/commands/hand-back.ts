@@ -20,7 +20,7 @@ import {
   vmsRelyingOnWatchdog,
 } from "@quorate/core-vm";
 import type { Hypervisor, VmDefinition } from "@quorate/host";
-import { type DiskPresence, hasSavedState, plainDefinition, processStampOf } from "@quorate/host/resources";
+import { type DiskPresence, hasSavedState, processStampOf } from "@quorate/host/resources";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
@@ -29,7 +29,7 @@ import type { Domains } from "../domains/domains.ts";
 import type { ReleasedVms } from "../libvirt-tools/released-vms.ts";
 import type { ToolStarts } from "../libvirt-tools/tool-starts.ts";
 import { unreplicate, type UnreplicateDeps } from "../replication/unreplicate.ts";
-import { filesOfOthers } from "../storage/others-files.ts";
+import { examined } from "../storage/examined.ts";
 import { refuseUnsupportedHosts } from "../upgrade/unsupported-hosts.ts";
 import { basisOf, confirmation, recordCommand } from "./record-command.ts";
 
@@ -86,20 +86,6 @@ async function refuseToRelease(deps: Deps, record: VmRecord, parsed: VmDefinitio
     clash: matchDomains(await deps.hypervisor.domains(), [parsed]).refusals[0],
   });
   await deps.domains.requireCurrent(parsed.uuid);
-}
-
-/** libvirt would not look for newer images. A stopped VM has no NFS client, so this looks through the host's mount. */
-async function examined(deps: Deps, record: VmRecord): Promise<VmRecord> {
-  const { definitions, inventory, presence } = deps;
-  const { vm, definition, mayBeStale, diskDoubts } = record;
-  if (mayBeStale !== true || diskDoubts !== undefined) return record;
-  const { xml } = await definitions.get(definition, deps.otherNodes());
-  const textOf = async (digest: string) =>
-    definitions.peek(digest)?.xml ?? (await deps.records.definition(digest));
-  const others = () => filesOfOthers(vm, inventory.all(), textOf);
-  const disks = await presence.doubtsBeforeStart(record, xml, plainDefinition(xml), others);
-  // `vm start --image` accepts only the doubts that a start has stored, so the remedy is a start.
-  return disks.length === 0 ? record : { ...record, diskDoubts: { definition, disks: [] } };
 }
 
 async function release(deps: Deps, command: ReleaseCommand, { uuid }: VmDefinition): Promise<void> {

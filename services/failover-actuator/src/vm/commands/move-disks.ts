@@ -1,8 +1,15 @@
 /** Gathers the facts for `vm move --with-disks` from the two hosts (ADR 117). */
 import { createdPaths, type DiskMove, FILE_SURVEY_LIMIT_MS } from "@quorate/contracts";
-import { type DiskMoveRequest, pathsToAsk, planDiskMove, refuseLackingTarget } from "@quorate/core-vm";
+import {
+  type DiskMoveRequest,
+  pathsToAsk,
+  planDiskMove,
+  refuseLackingTarget,
+  refuseUnsavedFirmware,
+} from "@quorate/core-vm";
 import { definitionDigest, requirementsOf, withMovedFiles } from "@quorate/host/resources";
 import type { Bus } from "@quorate/runtime";
+import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import { type Definitions, storagesOf } from "../inventory/definitions.ts";
 import type { OfferWatch } from "../offers/offer-watch.ts";
 
@@ -10,17 +17,20 @@ const SERVICE = "failover-actuator";
 
 export interface DiskPlanDeps {
   readonly definitions: Pick<Definitions, "get" | "read">;
+  readonly firmware: Pick<FirmwareSync, "ofDigest" | "isFailing">;
   readonly offers: Pick<OfferWatch, "summaryFor">;
 }
 
 /** It changes nothing on any host. Throws QuorateError. */
 export async function planDisks(
   bus: Bus,
-  { definitions, offers }: DiskPlanDeps,
+  { definitions, offers, firmware }: DiskPlanDeps,
   request: DiskMoveRequest,
 ): Promise<{ disks: DiskMove; effects: string[] }> {
-  const { vm, from, to } = request;
+  const { vm, from, to, isStopped } = request;
   const source = await bus.request(SERVICE, "machine-source-files", from, { vm }, FILE_SURVEY_LIMIT_MS);
+  if (isStopped === true)
+    refuseUnsavedFirmware(vm, from, firmware.isFailing(firmware.ofDigest(source.definition)?.uuid ?? ""));
   const paths = pathsToAsk(source.files, request);
   const { places } = await bus.request(SERVICE, "machine-target-places", to, { paths }, FILE_SURVEY_LIMIT_MS);
   const { files, effects } = planDiskMove(source.files, places, request);
@@ -34,5 +44,6 @@ export async function planDisks(
     request,
   );
   const definition = { from: source.definition, to: definitionDigest(moved) };
-  return { disks: { ...files, definition, storages: storagesOf(definitions.read(moved, vm)) }, effects };
+  const storages = storagesOf(definitions.read(moved, vm));
+  return { disks: { ...files, definition, storages, ...(isStopped && { isStopped }) }, effects };
 }

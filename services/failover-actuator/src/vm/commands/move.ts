@@ -41,7 +41,8 @@ export async function move(
     ...(line === undefined ? [] : moveObstacles(line, to, command.withDisks !== undefined)),
     ...(isInView(deps.vmLoop.cluster, to) ? [] : [`Node ${to} is not a member of the cluster at present.`]),
   ];
-  const facts = { obstacles, groupWarnings: groupWarnings(known.own.groups, lines, vm, to) };
+  const stoppedOn = line?.wanted === "stopped" && line.storage === "local" ? line.keeper : undefined;
+  const facts = { obstacles, stoppedOn, groupWarnings: groupWarnings(known.own.groups, lines, vm, to) };
   const status = clusterStatus(known);
   const request = diskMoveRequest(deps.vmLoop.cluster, deps.inventory.find(vm), command);
   const plain = planMove(status, facts, command);

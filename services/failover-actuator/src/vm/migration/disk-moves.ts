@@ -1,7 +1,7 @@
 /** This host's part in a move with disks, apart from the migration itself (ADR 117). */
 import {
   type DiskMove,
-  FILE_SURVEY_LIMIT_MS,
+  type DiskArrival,
   type MovedFiles,
   type NodeId,
   type PlacementName,
@@ -10,13 +10,16 @@ import {
   type SourceFiles,
   type TargetPlace,
   type VmId,
+  type VmRecord,
+  refuseInDoubt,
 } from "@quorate/contracts";
 import { awaitsDisks, type VmHostState } from "@quorate/core-vm";
 import { type DiskUser, type Hypervisor, snapshotObstacle, vmNumber, vmUser } from "@quorate/host";
-import { type DiskFiles, localFilesOf, withMovedFiles } from "@quorate/host/resources";
+import { type DiskFiles, hasSavedState, withMovedFiles } from "@quorate/host/resources";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import { type DiskUsersDeps, domainsOf } from "../storage/disk-users.ts";
 import type { Definitions } from "../inventory/definitions.ts";
+import type { FileCopies } from "./file-copies.ts";
 
 const SERVICE = "failover-actuator";
 
@@ -25,6 +28,11 @@ interface DiskMovesOptions {
   readonly files: DiskFiles;
   readonly hypervisor: DiskUsersDeps["hypervisor"] & Pick<Hypervisor, "snapshots">;
   readonly definitions: Pick<Definitions, "get" | "add" | "sharedMounts">;
+  readonly copies: Pick<FileCopies, "serve" | "expect" | "forget">;
+  /** Returns the record of a stopped VM with the doubts that a start would have. */
+  examined(record: VmRecord): Promise<VmRecord>;
+  /** The names of the snapshots that the cluster keeps for libvirt's tools. */
+  storedSnapshots(uuid: string): Promise<string[]>;
   host(): Readonly<VmHostState>;
 }
 
@@ -36,16 +44,13 @@ export class DiskMoves {
   }
 
   serve(): BusSubscription[] {
-    const { bus, files } = this.#options;
+    const { bus, copies } = this.#options;
     return [
       bus.serve(SERVICE, "machine-source-files", ({ vm }) => this.#survey(vm)),
       bus.serve(SERVICE, "machine-target-places", async ({ paths }) => ({
         places: await Promise.all(paths.map(({ path, mediumBytes }) => this.#place(path, mediumBytes))),
       })),
-      bus.serve(SERVICE, "machine-medium", async ({ vm, target, offset }) => {
-        const medium = localFilesOf(await this.#running(vm)).media.find((each) => each.target === target);
-        return { data: medium === undefined ? "" : await files.readPart(medium.from, offset) };
-      }),
+      ...copies.serve(),
     ];
   }
 
@@ -64,27 +69,40 @@ export class DiskMoves {
       throw new QuorateError("MIGRATION_REFUSED", "its disks or media were changed meanwhile.", "Try again.");
   }
 
+  /** The hold keeps Quorate and libvirt from the images, but no other program. Throws QuorateError if one has written. */
+  async whileUnchanged(vm: VmId, planned: MovedFiles, copy: () => Promise<unknown>): Promise<void> {
+    const stamp = () => this.#options.files.stampOf(planned.images.map(({ from }) => from));
+    const before = await stamp();
+    await this.checkDeparture(vm, planned);
+    await copy();
+    if ((await stamp()) !== before)
+      throw new QuorateError(
+        "MIGRATION_REFUSED",
+        "another program has written to its disks meanwhile.",
+        "Try again.",
+      );
+  }
+
   /** Stores the definition with which this host will claim the VM, and creates the files that it names. */
   async prepareArrival(vm: VmId, from: NodeId, placement: PlacementName, move: DiskMove): Promise<void> {
-    const { bus, files, definitions } = this.#options;
+    const { files, definitions, copies } = this.#options;
     const { xml } = await definitions.get(move.definition.from, [from]);
-    const { digest, parsed } = await definitions.add(withMovedFiles(xml, move));
+    const moved = withMovedFiles(xml, move);
+    const { digest, parsed } = await definitions.add(moved);
     if (digest !== move.definition.to)
       throw new QuorateError(
         "MIGRATION_REFUSED",
         "The hosts run different versions.",
         "Finish the upgrade. See: quorate status -v",
       );
-    await files.create(placement, move, vmUser(vmNumber(parsed.uuid)), async (target, offset) => {
-      const { data } = await bus.request(
-        SERVICE,
-        "machine-medium",
-        from,
-        { vm, target, offset },
-        FILE_SURVEY_LIMIT_MS,
-      );
-      return data;
-    });
+    const user = vmUser(vmNumber(parsed.uuid));
+    await files.create(placement, move, user);
+    copies.expect(vm, { placement, move, xml: moved, user });
+  }
+
+  async settle(arrival: DiskArrival): Promise<void> {
+    await this.#options.copies.forget(arrival.vm);
+    await this.#options.files.settle(arrival);
   }
 
   async admit(
@@ -160,22 +178,42 @@ export class DiskMoves {
     const snapshots = await this.#options.hypervisor.snapshots(vm);
     // The remedy for internal snapshots comes first, because this one would hide them from libvirt.
     if (snapshots.length > 0) files.obstacles.push(snapshotObstacle(vm, snapshots));
+    if (running.live === null) {
+      // Those remedies are commands for a running domain.
+      const start = `Start the VM first (quorate vm start ${quotedForShell(vm)}). `;
+      for (const obstacle of files.obstacles) obstacle.hint = start + obstacle.hint;
+      files.obstacles.push(...(await this.#obstaclesOfStopped(running.record, running.uuid)));
+    }
     const shared = await this.#otherUse(files.images, ({ name }) => name === vm);
     if (shared !== null) files.obstacles.push({ ...shared, why: `${shared.why}, which a move would delete` });
     return files;
   }
 
+  /** Throws QuorateError if an overlay may have newer data, because the move would delete its backing file. */
+  async #obstaclesOfStopped(record: VmRecord, uuid: string): Promise<SourceFiles["obstacles"]> {
+    const { vm } = record;
+    refuseInDoubt(await this.#options.examined(record));
+    const hint = `Resume it on its host, and move it while it runs: virsh start ${quotedForShell(vm)}`;
+    if (await hasSavedState(vm))
+      return [{ why: "libvirt has saved its memory, which a move would lose", hint }];
+    const snapshots = await this.#options.storedSnapshots(uuid);
+    const why = `it has snapshots (${snapshots.join(", ")}), which a move would lose`;
+    return snapshots.length === 0 ? [] : [{ ...snapshotObstacle(vm, snapshots), why }];
+  }
+
   async #running(vm: VmId) {
     const { hypervisor, definitions, bus } = this.#options;
     const record = this.#options.host().vms[vm]?.record;
-    const [live] = record?.released === null ? await hypervisor.live([vm]) : [];
-    if (record == null || live === undefined)
+    const hasGuest = record?.released === null && record.started?.hold === undefined;
+    const [live] = hasGuest ? await hypervisor.live([vm]) : [];
+    if (record == null || (hasGuest && live === undefined))
       throw new QuorateError(
         "MIGRATION_REFUSED",
         `${vm} does not run on node ${bus.nodeId}.`,
         `See: quorate vm show ${quotedForShell(vm)}`,
       );
-    const { xml, digest } = await definitions.get(record.definition, []);
-    return { vm, live: live.xml, definition: xml, digest, sharedMounts: definitions.sharedMounts };
+    const { xml, digest, parsed } = await definitions.get(record.definition, []);
+    const { sharedMounts } = definitions;
+    return { vm, record, uuid: parsed.uuid, live: live?.xml ?? null, definition: xml, digest, sharedMounts };
   }
 }

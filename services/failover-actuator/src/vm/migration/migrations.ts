@@ -2,7 +2,6 @@ import { setTimeout as delay } from "node:timers/promises";
 import {
   dataMibOf,
   hasSafeDefaults,
-  MIGRATION_PORTS,
   type MigrationNote,
   type MigrationProgress,
   type NodeId,
@@ -18,9 +17,10 @@ import { type Hypervisor, namesProtocol } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
 import type { DiskMoves } from "./disk-moves.ts";
+import type { FileCopies } from "./file-copies.ts";
 import { MigrationNotes } from "./notes.ts";
 import type { Processors } from "./processors.ts";
-import { newMigrationRelay, type Relay, type RelayFailure } from "./relay.ts";
+import { newMigrationRelay, type Relay, withRelayFailure } from "./relay.ts";
 import type { MigrationTunnels } from "./tunnel.ts";
 
 export interface MigrationsOptions {
@@ -29,7 +29,8 @@ export interface MigrationsOptions {
   readonly storage: Pick<VmStorage, "leave">;
   readonly definitions: Pick<Definitions, "peek">;
   readonly processors: Pick<Processors, "checkDeparture">;
-  readonly diskMoves: Pick<DiskMoves, "checkDeparture">;
+  readonly diskMoves: Pick<DiskMoves, "checkDeparture" | "whileUnchanged">;
+  readonly copies: Pick<FileCopies, "send">;
   readonly tunnels: Pick<MigrationTunnels, "open" | "cancel">;
   /** The address at which another node receives migrations, or null if it is not in the node list. */
   addressOf(node: NodeId): string | null;
@@ -48,6 +49,7 @@ export interface MigrationsOptions {
 const POLL_MS = 1000;
 
 type MigrateStep = VmStep & { kind: "migrate-instance" };
+type Copied = Awaited<ReturnType<FileCopies["send"]>>;
 
 /** Carries out this host's part of live migrations. */
 export class Migrations {
@@ -55,6 +57,8 @@ export class Migrations {
   readonly #notes: MigrationNotes;
   /** The migrations that libvirt has not ended yet. None of them rejects. */
   readonly #sending = new Map<VmId, Promise<unknown>>();
+  /** Ends the copies of files that are in progress. */
+  readonly #copying = new Map<VmId, AbortController>();
   readonly #inherited: Map<VmId, MigrationNote & Pick<InheritedMigration, "result">>;
 
   constructor(options: MigrationsOptions) {
@@ -65,8 +69,10 @@ export class Migrations {
 
   /** Resolves as soon as the target is complete and can use the storage, and the local instance can never run again. */
   async send(step: MigrateStep): Promise<void> {
-    const { vm } = step;
-    const { storage } = this.#options;
+    const { vm, disks } = step;
+    const { storage, diskMoves } = this.#options;
+    if (disks?.isStopped === true)
+      return await diskMoves.whileUnchanged(vm, disks, () => this.#copyFiles(step));
     const [confirmed, closed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     this.#inherited.delete(vm);
     const sent = this.#send(step, confirmed.resolve, closed.resolve);
@@ -132,14 +138,35 @@ export class Migrations {
     this.#notes.delete(vm);
   }
 
+  #addressOf(node: NodeId): string {
+    const address = this.#options.addressOf(node);
+    if (address !== null) return address;
+    throw new QuorateError("NODE_UNKNOWN", `Node ${node} is not in the node list.`, "Name another node.");
+  }
+
+  async #copyFiles(step: MigrateStep): Promise<Copied> {
+    if (step.disks === undefined) return { elapsedMs: 0, sentMib: 0 };
+    const ended = new AbortController();
+    this.#copying.set(step.vm, ended);
+    try {
+      return await this.#options.copies.send(step, step.disks, {
+        address: this.#addressOf(step.to),
+        bandwidthMibPerS: step.bandwidthMibPerS ?? this.#options.bandwidthMibPerS(),
+        definition: this.#definitionOf(step.vm) ?? "",
+        signal: ended.signal,
+      });
+    } finally {
+      this.#copying.delete(step.vm);
+    }
+  }
+
   async #send(step: MigrateStep, onConfirmed: () => void, onClosed: () => void): Promise<void> {
     const { vm, to, placement, target, disks } = step;
     const bandwidthMibPerS = step.bandwidthMibPerS ?? this.#options.bandwidthMibPerS();
     const { hypervisor, tunnels, diskMoves } = this.#options;
-    const address = this.#options.addressOf(to);
-    if (address === null)
-      throw new QuorateError("NODE_UNKNOWN", `Node ${to} is not in the node list.`, "Name another node.");
+    const address = this.#addressOf(to);
     await this.#options.processors.checkDeparture(vm, to);
+    const copied = await this.#copyFiles(step);
     // Without a relay, anybody on the network could read and write the target's disks.
     const encryption =
       this.#options.isEncrypted() || disks !== undefined ? newMigrationRelay(address) : undefined;
@@ -148,7 +175,7 @@ export class Migrations {
     const { disksRelay } = tunnel;
     const relay = tunnel.relay ?? undefined;
     const ended = new AbortController();
-    void this.#poll(step, disksRelay, ended.signal);
+    void this.#poll(step, disksRelay, copied, ended.signal);
     try {
       const destination = { address, port: tunnel.port };
       this.#notes.add({ vm, placement, to, target, destination, disks });
@@ -189,6 +216,7 @@ export class Migrations {
   }
 
   async cancel(vm: VmId): Promise<void> {
+    this.#copying.get(vm)?.abort();
     this.#options.tunnels.cancel(vm);
     await this.#options.hypervisor.cancelMigration(vm);
   }
@@ -196,25 +224,22 @@ export class Migrations {
   /**
    * Reports progress to the core. A failed poll is skipped, and the core cancels a migration that yields no samples.
    */
-  async #poll({ vm, disks }: MigrateStep, disksRelay: Relay | null, signal: AbortSignal): Promise<void> {
+  async #poll(
+    { vm, disks }: MigrateStep,
+    disksRelay: Relay | null,
+    copied: Copied,
+    signal: AbortSignal,
+  ): Promise<void> {
     const totalMib = disks === undefined ? 0 : dataMibOf(disks);
     while (await delay(POLL_MS, true, { signal }).catch(() => false)) {
       const progress = await this.#options.hypervisor.migrationProgress(vm).catch(() => null);
       if (progress === null || signal.aborted) continue;
-      const sentMib = Math.round((disksRelay?.sentBytes() ?? 0) / 2 ** 20);
+      const sentMib = copied.sentMib + Math.round((disksRelay?.sentBytes() ?? 0) / 2 ** 20);
       this.#options.progressed(vm, {
         ...progress,
+        elapsedMs: copied.elapsedMs + progress.elapsedMs,
         ...(progress.disks && { disks: { ...progress.disks, totalMib, sentMib } }),
       });
     }
   }
-}
-
-/** libvirt only sees that its connection on loopback has broken, not that the relay could not make its own. */
-function withRelayFailure(error: unknown, failure: RelayFailure | undefined, what: string): unknown {
-  if (!(error instanceof QuorateError) || failure?.isUnreachable !== true) return error;
-  const hint = `Open TCP ${MIGRATION_PORTS.first} to ${MIGRATION_PORTS.last} between the hosts. See: quorate check`;
-  return new QuorateError(error.code, `The guest's ${what} could not be sent: ${failure.message}.`, hint, {
-    cause: error,
-  });
 }

@@ -10,6 +10,7 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { Transform } from "node:stream";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
+import { poll } from "@quorate/contracts/jobs";
 import { awaitForwarding } from "@quorate/host/held-ports";
 import { dropPrivileges } from "@quorate/runtime/drop-privileges";
 import type { DisksOrder, RelayFailure, RelayOrder } from "./relay.ts";
@@ -102,8 +103,10 @@ async function receive(order: RelayOrder): Promise<number> {
     remote.on("error", fail);
     // libvirt has created the taps by now. While STP holds them back, the guest is better off on the source.
     if (order.vmNumber !== undefined) await awaitForwarding(order.vmNumber);
-    if (!isTrusted(order, ownerOf(order.loopback, port)))
-      fail(new Error(`no QEMU listens on ${order.loopback}:${port}`));
+    const listens = () => isTrusted(order, ownerOf(order.loopback, port));
+    if (order.disks?.awaitsServer === true)
+      await poll(listens, { everyMs: 50, limitMs: HANDSHAKE_TIMEOUT_MS });
+    if (!listens()) fail(new Error(`no QEMU listens on ${order.loopback}:${port}`));
     join(connect({ host: order.loopback, port, allowHalfOpen: true }), remote);
   };
   let left = order.disks?.connections ?? 1;

@@ -25,6 +25,8 @@ export interface RelayOrder extends MigrationRelay {
 /** Makes a relay carry the disks instead of the memory. The limit is for all connections together. */
 export interface DisksOrder {
   readonly connections: number;
+  /** The target's NBD server is started after its relay, so it may not listen yet. */
+  readonly awaitsServer?: true;
   readonly bandwidthMibPerS?: number | undefined;
 }
 
@@ -88,6 +90,15 @@ export function startSourceRelay(
   return start({ ...relay, role: "source", ports: only(port), users, account, disks });
 }
 
+/** A client only sees that its connection on loopback has broken, not that the relay could not make its own. */
+export function withRelayFailure(error: unknown, failure: RelayFailure | undefined, what: string): unknown {
+  if (!(error instanceof QuorateError) || failure?.isUnreachable !== true) return error;
+  const hint = `Open TCP ${MIGRATION_PORTS.first} to ${MIGRATION_PORTS.last} between the hosts. See: quorate check`;
+  return new QuorateError(error.code, `The guest's ${what} could not be sent: ${failure.message}.`, hint, {
+    cause: error,
+  });
+}
+
 function readFailure(printed: string): RelayFailure {
   try {
     return JSON.parse(printed) as RelayFailure;
@@ -113,13 +124,7 @@ function start(order: RelayOrder): Promise<Relay> {
   return new Promise((resolve, reject) => {
     const refuse = (cause: string) => {
       const message = `The encryption could not be started on the migration's ${order.role}: ${cause}.`;
-      reject(
-        new QuorateError(
-          "MIGRATION_REFUSED",
-          message,
-          "The VM keeps running on its current host. Try again.",
-        ),
-      );
+      reject(new QuorateError("MIGRATION_REFUSED", message, "The VM stays on its current host. Try again."));
     };
     child.on("error", ({ message }) => refuse(message)).on("close", () => refuse(failure().message));
     const lines = createInterface({ input: child.stdout });

@@ -1,6 +1,7 @@
 /** What the commands for replicated disks share: the VM that they are about, and their commits. */
 import {
   type Issuer,
+  MOVE_HOLD,
   type NodeId,
   QuorateError,
   type Replication,
@@ -54,6 +55,12 @@ export async function subjectOf(deps: SubjectDeps, vm: VmId): Promise<Subject> {
   if (current === undefined || current.record.wanted === "undefined") throw unknownVm(vm);
   const { node, record } = current;
   refuseHeld(record);
+  if (record.started?.hold === MOVE_HOLD)
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      `${vm} is being moved with its disks.`,
+      "Try again when that has ended.",
+    );
   const known = await deps.definitions.get(record.definition, [node, ...deps.otherNodes()]);
   const replication = deps.replicated.active.find(({ id }) =>
     record.storages.includes(replicatedStorage(id)),

@@ -1,7 +1,7 @@
-import type { NodeId } from "@quorate/contracts";
+import { type NodeId, SnapshotCatalogSchema } from "@quorate/contracts";
 import type { VmsLoop, VmsSettings } from "@quorate/core-vm";
 import { HostStorage, type Hypervisor, type StorageProbe, type VmGate } from "@quorate/host";
-import type { DiskFiles, DiskHolds, DiskPresence } from "@quorate/host/resources";
+import type { DiskHolds, DiskPresence } from "@quorate/host/resources";
 import { monotonicUs } from "@quorate/runtime";
 import type { VmDrivers } from "../../drivers.ts";
 import { ConfiguredWatchdog } from "../fencing/configured-watchdog.ts";
@@ -15,9 +15,11 @@ import type { RecordStore } from "../inventory/record-store.ts";
 import { Replicas } from "../inventory/replicas.ts";
 import { Blockers } from "../migration/blockers.ts";
 import { DiskMoves } from "../migration/disk-moves.ts";
+import { FileCopies } from "../migration/file-copies.ts";
 import { Migrations } from "../migration/migrations.ts";
 import { Processors } from "../migration/processors.ts";
 import { MigrationTunnels } from "../migration/tunnel.ts";
+import { examined } from "../storage/examined.ts";
 import { VmStorage } from "../storage/vm-storage.ts";
 import type { Networks } from "../watchers/networks.ts";
 import type { Basics, VmSubsystemOptions } from "./basics.ts";
@@ -41,13 +43,12 @@ export interface HostParts {
   readonly processors: Processors;
   readonly blockers: Blockers;
   readonly migrations: Migrations;
-  readonly diskFiles: DiskFiles;
   readonly diskMoves: DiskMoves;
 }
 
 interface Later {
   readonly vmLoop: Pick<VmsLoop, "host" | "cluster" | "inventory" | "toHost">;
-  readonly records: Pick<ClusterRecords, "definition">;
+  readonly records: Pick<ClusterRecords, "definition" | "catalogOf">;
   readonly networks: Pick<Networks, "migrationAddress">;
 }
 
@@ -95,7 +96,30 @@ export function createHostParts(
   });
 
   const diskFiles = drivers.diskFiles();
+  const [presence, holds] = [drivers.diskPresence(), drivers.diskHolds(context.runDir)];
+  const copies = new FileCopies({
+    bus,
+    files: diskFiles,
+    holds,
+    relayUser: context.users?.relay,
+    host: () => later().vmLoop.host,
+    changed: () => later().vmLoop.toHost({ kind: "changed" }),
+    progressed: (vm, progress) => later().vmLoop.toHost({ kind: "migration", vm, progress }),
+    logFailure,
+  });
   const diskMoves = new DiskMoves({
+    copies,
+    examined: (record) => {
+      const { vmLoop, records } = later();
+      return examined({ definitions, presence, records, otherNodes, inventory: vmLoop.inventory }, record);
+    },
+    storedSnapshots: async (uuid) => {
+      const { vmLoop, records } = later();
+      const digest = vmLoop.host.config.followsTools === true ? records.catalogOf(uuid) : null;
+      const text = digest === null ? null : await records.definition(digest);
+      const entries = text === null ? [] : SnapshotCatalogSchema.parse(JSON.parse(text)).entries;
+      return entries.flatMap(({ kind, name }) => (kind === "snapshot" ? name : []));
+    },
     bus,
     files: diskFiles,
     hypervisor,
@@ -122,6 +146,7 @@ export function createHostParts(
     definitions,
     tunnels,
     diskMoves,
+    copies,
     logReason,
     runDir: context.runDir,
     storage,
@@ -137,8 +162,8 @@ export function createHostParts(
 
   return {
     hypervisor,
-    presence: drivers.diskPresence(),
-    holds: drivers.diskHolds(context.runDir),
+    presence,
+    holds,
     gate,
     ruleset,
     store,
@@ -155,7 +180,6 @@ export function createHostParts(
       logFailure(error, "what blocks live migrations is not known"),
     ),
     migrations,
-    diskFiles,
     diskMoves,
   };
 }
