@@ -221,6 +221,6 @@ function interrupted(): QuorateError {
 /** A target that has died never answers, and a cancellation must not wait for the request's time limit. */
 async function unlessAborted<Result>(request: Promise<Result>, signal: AbortSignal): Promise<Result> {
   const aborted = Promise.withResolvers<never>();
-  using _listener = addAbortListener(signal, () => aborted.reject(interrupted()));
-  return await Promise.race([request, aborted.promise]);
+  const listener = addAbortListener(signal, () => aborted.reject(interrupted()));
+  return await Promise.race([request, aborted.promise]).finally(() => listener[Symbol.dispose]());
 }
