@@ -165,7 +165,10 @@ export class DiskMoves {
 
   async #survey(vm: VmId, known?: SourceFiles["media"]): Promise<{ files: SourceFiles; definition: string }> {
     const running = await this.#running(vm);
-    return { files: await this.filesOf(running, known), definition: running.digest };
+    const files = await this.filesOf(running, known);
+    if (running.live === null)
+      files.obstacles.push(...(await this.#obstaclesOfStopped(running.record, running.uuid)));
+    return { files, definition: running.digest };
   }
 
   /** The files that a move would carry, and what is in its way. The domain need not be managed. */
@@ -182,7 +185,6 @@ export class DiskMoves {
       // Those remedies are commands for a running domain.
       const start = `Start the VM first (quorate vm start ${quotedForShell(vm)}). `;
       for (const obstacle of files.obstacles) obstacle.hint = start + obstacle.hint;
-      files.obstacles.push(...(await this.#obstaclesOfStopped(running.record, running.uuid)));
     }
     const shared = await this.#otherUse(files.images, ({ name }) => name === vm);
     if (shared !== null) files.obstacles.push({ ...shared, why: `${shared.why}, which a move would delete` });
