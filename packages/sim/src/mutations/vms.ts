@@ -405,7 +405,7 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: OPEN_DISKS,
-        find: "isOff(node) || isRemoved(context, node)",
+        find: "isEnded || isRemoved(context, node)",
         replace: "isFenced(context, node)",
       },
     ],
