@@ -13,11 +13,15 @@ export function withDisksAlong({ node, record }: StoredRecord): StoredRecord {
   return { node, record: { ...record, storage: "shared", move: "live", started } };
 }
 
-/** Returns the record with a hold on its host for as long as the stopped VM is to be moved. */
+/**
+ * Returns the record with a hold on its host for as long as the stopped VM is to be moved. A move that has failed after the
+ * source's release gets one too, because only a claim takes the disks back. Like a start, that waits for the target's answer.
+ */
 export function withMoveHold(context: RelocatorContext, { vm, state }: VmEntry, record: VmRecord): VmRecord {
-  const isAsked = context.masterState.moves[vm]?.disks?.isStopped === true;
-  if (!isAsked && !(state.name === "migrating" && isHeldForMove(record))) return record;
   const node = newestRecord(context, vm)?.node;
+  const isAsked = context.masterState.moves[vm]?.disks?.isStopped === true;
+  const isUndone = record.released?.disks !== undefined;
+  if (!isAsked && !isUndone && !(state.name === "migrating" && isHeldForMove(record))) return record;
   if (node === undefined || record.wanted !== "stopped" || record.hold !== undefined) return record;
   return { ...record, hold: { id: MOVE_HOLD, node } };
 }

@@ -298,6 +298,20 @@ export const CASES: Record<string, () => boolean> = {
     const claim = { ...CLAIM, record: { ...recordAt(OURS), ...STOPPED, released } };
     return storedBy(ordered(completeTarget(), claim)).records[0]?.started?.hold === MOVE_HOLD;
   },
+  "the source of a stopped VM takes the disks back with a hold, once the target has deleted its files":
+    () => {
+      const master = new MasterBench();
+      master.hosts.set(2, { copies: [], records: [{ ...handedOver(OLD, 2, 3), ...STOPPED }], change: {} });
+      master.hosts.set(3, { copies: [], records: [], change: { diskArrivals: ["a"] } });
+      master.replica();
+      master.advance([1, 2, 3]);
+      const wasEarly = master.orderTo(2) !== undefined;
+      master.hosts.set(3, { copies: [], records: [], change: {} });
+      master.advance([1, 2, 3]);
+      const order = master.orderTo(2);
+      const isHold = order?.kind === "run" && order.record.hold?.id === MOVE_HOLD;
+      return !wasEarly && isHold && reportHold(master).orderTo(2)?.kind === "stop";
+    },
   "a start, a hold or a new definition ends the move of a stopped VM": () => {
     const hold = { id: "11111111-1111-4111-8111-111111111111", node: 2 };
     const goesOn = (change: Partial<VmRecord>) =>

@@ -289,8 +289,14 @@ export class VmChecker {
       ...this.whyUnsettled(hosts, otherNameOf(vm), false),
     ]);
     const leased = hosts.flatMap(({ id, up, nodeGates }) => (up && nodeGates.open ? id : []));
+    const unended = vmNames.flatMap((vm) => {
+      const { wanted, released } = newestOnDisks(hosts, vm)?.record ?? {};
+      const ends = released?.disks === undefined ? [] : [released.disks.from, released.disks.to];
+      const canEnd = wanted === "stopped" && ends.length > 0 && ends.every((node) => leased.includes(node));
+      return canEnd ? `the move of ${vm} with its disks has not ended` : [];
+    });
     return commandChecker !== null && this.canConfirm(hosts)
-      ? [...ofVms, ...commandChecker.unconfirmed(), ...this.world.localImages.leftovers(leased)]
+      ? [...ofVms, ...unended, ...commandChecker.unconfirmed(), ...this.world.localImages.leftovers(leased)]
       : ofVms;
   }
 

@@ -101,6 +101,17 @@ export const diskMoves: readonly Generator[] = [
   rollingReboot,
   stopped,
   diskMoveCase(
+    "stopped-unclaimed",
+    "The target of a stopped VM cannot store its claim, and loses its power. Nobody starts the VM afterwards.",
+    (round, { source, target, during }) => {
+      round.at(AT - 1.5, { kind: "vm-command", vm: VM, command: "stop", via: source });
+      const at = during();
+      round.diskFull(at, target, 2);
+      round.powerCut(at + round.between(0.5, 2), target, round.between(0.5, 3));
+      if (round.random.chance(0.3)) round.crash(at + round.between(0, 6), round.master, "actuator", 0.5);
+    },
+  ),
+  diskMoveCase(
     "crash",
     "The failover-actuator of the source, the target or both crashes during a move with disks. The guest is not restarted.",
     (round, { source, target, during }) => {

@@ -3,7 +3,7 @@ import { edit, guards, seedsOf } from "./mutation.ts";
 const VM = "packages/core-vm/src";
 const HOST = `${VM}/agent/disk-moves.ts`;
 const MASTER = `${VM}/master/disk-moves.ts`;
-const attempts = [seedsOf("disk-move-cases", 22)];
+const attempts = [seedsOf("disk-move-cases", 23)];
 
 /** The guards for a move with disks (ADR 117). */
 export const DISK_MOVE_GUARDS = guards({
@@ -114,6 +114,20 @@ export const DISK_MOVE_GUARDS = guards({
   "stopped-move-is-for-one-definition": {
     rule: "The master gives up the move of a stopped VM whose definition has changed, even before the source has heard of that.",
     edits: edit(MASTER, "return isRedefined || ", "return "),
+    attempts,
+  },
+  "failed-stopped-move-ends": {
+    rule: "The source of a stopped VM claims it again if the target has given its files up after the hand-over.",
+    edits: edit(MASTER, " && !isUndone", ""),
+    attempts,
+  },
+  "stopped-vm-waits-for-the-target": {
+    rule: "That claim waits for the target's answer, like a start.",
+    edits: edit(
+      `${VM}/master/place.ts`,
+      " || waitsForDiskTarget(",
+      ' || newest.record.wanted === "running" && waitsForDiskTarget(',
+    ),
     attempts,
   },
   "hand-over-is-remembered": {
