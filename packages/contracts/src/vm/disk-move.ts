@@ -63,8 +63,10 @@ export function dataMibOf({ images, media }: MovedFiles): number {
 export const SourceFilesSchema = z.object({
   images: z.array(SourceImageSchema),
   media: z.array(SourceMediumSchema),
-  /** What the move cannot carry. `why` is a clause. */
-  obstacles: z.array(z.object({ why: z.string(), hint: z.string() })),
+  /** What the move cannot carry. `why` is a clause. Without `needsNoStart`, the hint is for a running VM. */
+  obstacles: z.array(
+    z.object({ why: z.string(), hint: z.string(), needsNoStart: z.literal(true).optional() }),
+  ),
 });
 export type SourceFiles = z.infer<typeof SourceFilesSchema>;
 

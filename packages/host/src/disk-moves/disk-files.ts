@@ -12,11 +12,21 @@ import {
   type TargetPlace,
 } from "@quorate/contracts";
 import { z } from "zod";
+import { parseDomain, textOf } from "../definition/parse-domain.ts";
+import { type HeaderChain, ImageFiles } from "../storage/image-files.ts";
+import { vmNumber, vmUser } from "../definition/vm-number.ts";
 import { isBelow } from "../definition/read-disks.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { inHostMounts } from "../tools/host-mounts.ts";
 import { runTool, runToolOrThrow } from "../tools/run-tool.ts";
-import { copyHint, localFilesOf, type Obstacle, type RunningFiles } from "./moved-definitions.ts";
+import {
+  copyHint,
+  imageNameOf,
+  localFilesOf,
+  type Obstacle,
+  openEndsOf,
+  type RunningFiles,
+} from "./moved-definitions.ts";
 
 const OPTIONS = { timeoutMs: FILE_SURVEY_LIMIT_MS, ownGroup: true, isLowPriority: true } as const;
 const FILE_ID = "%i-%W";
@@ -49,6 +59,8 @@ interface NbdEnd {
   readonly signal: AbortSignal;
 }
 
+type DiskChain = HeaderChain & { readonly target: string };
+
 const nameOf = ({ term, number }: PlacementName) => `${term}_${number}`;
 const tableOf = (placement: PlacementName) => `inet quorate_move_${nameOf(placement)}`;
 
@@ -67,20 +79,23 @@ export class DiskFiles {
 
   /** A medium among the `known` ones is not read again. */
   async survey(running: RunningFiles, known: SourceFiles["media"] = []): Promise<SourceFiles> {
+    const { vm, live, definition } = running;
     const { images, media, obstacles } = localFilesOf(running);
+    for (const chain of live === null ? await this.chainsOf(definition, vm) : [])
+      if (images.some(({ target }) => target === chain.target)) obstacles.push(...obstaclesOfHeaders(chain));
     const files: SourceFiles = { images: [], media: [], obstacles };
     for (const image of obstacles.length === 0 ? images : []) {
-      const ask = async (...command: string[]): Promise<unknown> =>
-        JSON.parse(
-          await this.#run(["qemu-img", ...command, "-U", "--output=json", "-f", image.format, image.from]),
-        );
+      const file = ["-f", image.format, image.from];
+      const chain = live === null ? [imageNameOf(definition, image.target)] : file;
+      const ask = async (command: string, ...values: string[]): Promise<unknown> =>
+        JSON.parse(await this.#run(["qemu-img", command, "-U", "--output=json", ...values]));
       const [fileId = "", type] = (await this.#run(["stat", "-c", `${FILE_ID}|%F`, "--", image.from]))
         .trim()
         .split("|");
-      const info = InfoSchema.parse(await ask("info"));
-      const obstacle = obstacleOfImage(running.vm, image, type, info);
+      const info = InfoSchema.parse(await ask("info", ...file));
+      const obstacle = obstacleOfImage(vm, image, type, info);
       if (obstacle !== null) return { ...files, obstacles: [obstacle] };
-      const { required } = MeasureSchema.parse(await ask("measure", "-O", "qcow2"));
+      const { required } = MeasureSchema.parse(await ask("measure", "-O", "qcow2", ...chain));
       const sizes = {
         sizeBytes: info["virtual-size"],
         usedBytes: required,
@@ -89,11 +104,23 @@ export class DiskFiles {
       files.images.push({ ...image, fileId, ...sizes });
     }
     for (const medium of obstacles.length === 0 ? media : []) {
+      // A stopped VM has no use for a medium that is gone. If it must have one, the target's offer says so.
+      if (live === null && (await this.findSame(medium.from, [medium.from])) === null) continue;
       const sizeBytes = Number(await this.#run(["stat", "-L", "-c", "%s", "--", medium.from]));
       const same = known.find((each) => each.from === medium.from && each.sizeBytes === sizeBytes);
       files.media.push({ ...medium, sizeBytes, sha256: same?.sha256 ?? (await this.#checksum(medium.from)) });
     }
     return files;
+  }
+
+  /** The backing files of a domain's disks that only the images' headers name. */
+  async chainsOf(xml: string, name: string): Promise<DiskChain[]> {
+    const domain = parseDomain(xml, name);
+    const files = new ImageFiles(this.#context, vmUser(vmNumber(textOf(domain, "uuid") ?? "")));
+    return await Array.fromAsync(openEndsOf(domain), async (end) => ({
+      ...(await files.chainBelow(end)),
+      target: end.target,
+    }));
   }
 
   async place(
@@ -153,13 +180,15 @@ export class DiskFiles {
 
   /** Copies the data of an image and its backing files into an empty file of `serve`, durably. It makes two connections. */
   async send(
-    image: string,
+    { name, isMedium }: { name: string; isMedium: boolean },
     { address, port, signal }: NbdEnd,
     onPercent: (percent: number) => void,
   ): Promise<void> {
     const [server, options] = [`nbd://${address}:${port}`, { ...COPY_OPTIONS, signal }];
     const onOutput = (text: string) => onPercent(Number(/.*\(([\d.]+)\//s.exec(text)?.[1] ?? 0));
-    const convert = ["qemu-img", "convert", "-p", "-n", "--target-is-zero", "-O", "raw", image, server];
+    // A guest may have a floppy open for writing. The target compares a medium's checksum.
+    const source = isMedium ? ["-U", name] : [name];
+    const convert = ["qemu-img", "convert", "-p", "-n", "--target-is-zero", "-O", "raw", ...source, server];
     await runToolOrThrow(this.#files, [...WITH_PARENT, ...convert], { ...options, onOutput });
     // qemu-img ignores an error of its last flush.
     await runToolOrThrow(this.#files, ["qemu-io", "-f", "raw", "-c", "flush", server], options);
@@ -235,6 +264,18 @@ export class DiskFiles {
   }
 }
 
+/** qemu-img runs as root, and would connect to any server, or take a header that a guest has written into a raw file. */
+function obstaclesOfHeaders({ target, unknownBelow, formatless }: DiskChain): Obstacle[] {
+  const path = formatless ?? unknownBelow;
+  if (path === undefined) return [];
+  const why =
+    formatless === undefined
+      ? `the image ${path} of disk ${target} is unreadable, or has a backing image that is no plain file`
+      : `the image ${path} of disk ${target} does not name the format of its backing file`;
+  const hint = `Name a file and its format on the VM's host: qemu-img rebase -u -b FILE -F FORMAT ${quotedForShell(path)}`;
+  return [{ why, hint, needsNoStart: true }];
+}
+
 /** libvirt copies only what the guest sees, and the image is deleted afterwards. */
 function obstacleOfImage(
   vm: string,
@@ -252,6 +293,7 @@ function obstacleOfImage(
     return {
       why: `disk ${target} has internal snapshots (${list(info.snapshots)}), which a move would lose`,
       hint: `Delete them on the VM's host, or with qemu-img snapshot -d while it is stopped if libvirt does not list them: ${commands.join("; ")}`,
+      needsNoStart: true,
     };
   }
   if (bitmaps.length > 0)
@@ -263,6 +305,7 @@ function obstacleOfImage(
     return {
       why: `disk ${target} is encrypted, and its copy would not be`,
       hint: "Such a VM cannot be moved with its disks.",
+      needsNoStart: true,
     };
   if (dataFile !== undefined)
     return { why: `disk ${target} keeps its data in ${dataFile}`, hint: copyHint(vm, target) };

@@ -8,6 +8,7 @@ import { domainText, parseDomain } from "../definition/parse-domain.ts";
 import { isBelow, isHostLocalDisk, readAnyDisks } from "../definition/read-disks.ts";
 import { attribute, devicesOf } from "../definition/xml-elements.ts";
 import type { VmDisk } from "../hypervisor/hypervisor.ts";
+import type { ImageFile } from "../storage/image-files.ts";
 import { restoreDisks, storageOf, withMarksOf } from "../storage/kinds.ts";
 import { bypassPageCache } from "../storage/page-cache.ts";
 
@@ -90,6 +91,17 @@ function obstacleOfChain(vm: string, disk: Element | null): Obstacle | null {
   };
 }
 
+/** The lowest image that the XML names of each disk, if libvirt would read its header. A kind of storage knows its own chains. */
+export function openEndsOf(domain: Element): (ImageFile & { target: string })[] {
+  return devicesOf(domain, "disk").flatMap((disk) => {
+    const last = layersOf(disk).at(-1);
+    if (last === undefined || !["file", "block"].includes(last.type) || storageOf(last) !== null) return [];
+    const layer = last.source.parentNode as Element;
+    if (child(layer, "backingStore") !== null) return [];
+    return { target: targetOf(disk), path: pathOf(last.source), format: formatOf(layer) };
+  });
+}
+
 /** Names a disk for qemu-img. As for libvirt, the backing files in the definition override those in the images' headers. */
 export function imageNameOf(definition: string, target: string): string {
   const nodeOf = (layer: Element | undefined): object | null => {
@@ -128,6 +140,7 @@ function obstacleOf(vm: string, disk: VmDisk, type: string): Obstacle | null {
     return {
       why: `it has persistent memory (${source}), which libvirt does not copy`,
       hint: "Remove that device from its definition.",
+      needsNoStart: true,
     };
   return type === "file"
     ? null

@@ -17,6 +17,16 @@ export interface FileStatus {
   readonly owner: number;
 }
 
+/** The backing files that headers name, from the top. */
+export interface HeaderChain {
+  readonly paths: string[];
+  /** An image that is unreadable, or whose backing image is no plain file. The chain may go on below it. */
+  unknownBelow?: string;
+  /** An image whose header lacks the format of its backing file. */
+  formatless?: string;
+}
+
+export const MAX_CHAIN_LENGTH = 200;
 const TIMEOUT_MS = 10_000;
 /** Reading this much in vain is cheaper than another process. */
 const LARGEST_GAP_BYTES = 16 * 2 ** 20;
@@ -25,6 +35,7 @@ const STAT_SCRIPT = `stat --cached=never / >/dev/null 2>&1 && set -- --cached=ne
 
 const HeaderSchema = z.object({
   "backing-filename": z.string().optional(),
+  "backing-filename-format": z.string().optional(),
 });
 const ExtentsSchema = z.array(z.object({ start: z.number(), length: z.number(), depth: z.number() }));
 
@@ -58,17 +69,35 @@ export class ImageFiles {
 
   /** Returns the path of the backing file, or null if the file has none or is no qcow2. */
   async backingFileOf(path: string): Promise<string | null> {
-    const { exitCode, output } = await this.#run([
-      "qemu-img",
-      "info",
-      "-U",
-      "--output=json",
-      "-f",
-      "qcow2",
-      path,
-    ]);
-    const name = exitCode === 0 ? HeaderSchema.parse(JSON.parse(output))["backing-filename"] : undefined;
+    const name = (await this.#headerOf({ path, format: "qcow2" }))?.["backing-filename"];
     return name === undefined ? null : posix.resolve(posix.dirname(path), name);
+  }
+
+  /** It probes no format, and opens nothing but files. A file that does not exist ends the chain. */
+  async chainBelow(top: ImageFile): Promise<HeaderChain> {
+    const chain: HeaderChain = { paths: [] };
+    for (let image = top, isGuess = false; image.format !== "raw";) {
+      const header = await this.#headerOf(image);
+      const { "backing-filename": name, "backing-filename-format": format } = header ?? {};
+      if (name === undefined && (header !== null || isGuess)) break;
+      // QEMU takes what precedes a colon for a protocol.
+      if (name === undefined || /^[^/]*:/.test(name) || chain.paths.length === MAX_CHAIN_LENGTH)
+        return { ...chain, unknownBelow: image.path };
+      isGuess = format === undefined;
+      if (isGuess) chain.formatless ??= image.path;
+      // What ".." means depends on symbolic links, so the path is not normalised.
+      const path = posix.isAbsolute(name) ? name : `${posix.dirname(image.path)}/${name}`;
+      chain.paths.push(path);
+      image = { path, format: format ?? "qcow2" };
+    }
+    return chain;
+  }
+
+  /** Returns null if the file exists, and cannot be read in that format. */
+  async #headerOf({ path, format }: ImageFile): Promise<z.infer<typeof HeaderSchema> | null> {
+    const info = await this.#run(["qemu-img", "info", "-U", "--output=json", "-f", format, path]);
+    if (info.exitCode === 0) return HeaderSchema.parse(JSON.parse(info.output));
+    return info.errorOutput.includes("No such file or directory") ? {} : null;
   }
 
   /**

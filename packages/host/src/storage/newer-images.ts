@@ -13,7 +13,7 @@ import { numberOf } from "../definition/running-nics.ts";
 import { isVmUser, vmUser } from "../definition/vm-number.ts";
 import { attribute } from "../definition/xml-elements.ts";
 import type { HostContext } from "../tools/host-context.ts";
-import { type FileStatus, type ImageFile, ImageFiles } from "./image-files.ts";
+import { type FileStatus, type ImageFile, ImageFiles, MAX_CHAIN_LENGTH } from "./image-files.ts";
 import { restoreDisks } from "./kinds.ts";
 import { marksOf } from "./marks.ts";
 import { exportOf, privatePath } from "./nfs/exports.ts";
@@ -24,7 +24,6 @@ import { exportOf, privatePath } from "./nfs/exports.ts";
  */
 const SNAPSHOT_TAKES_S = 600;
 /** libvirt's limit. It ends a chain that refers to itself. */
-const MAX_CHAIN_LENGTH = 200;
 
 /** `element` is its `<disk>` or `<backingStore>`. */
 type Layer = ImageFile & { readonly element: Element };

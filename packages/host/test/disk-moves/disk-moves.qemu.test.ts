@@ -60,7 +60,11 @@ describe("a move with disks", { timeout: 240_000 }, () => {
       await until("the server", async () => (await on(away, "ss -Hltn sport 49201")) !== "", {
         timeoutMs: 60_000,
       });
-      await new DiskFiles(own.context).send(name, server, () => {});
+      await new DiskFiles(own.context).send(
+        { name, isMedium: files.media.some(({ to }) => to === path) },
+        server,
+        () => {},
+      );
     } finally {
       ended.abort();
       await served;

@@ -14,10 +14,10 @@ import {
   refuseInDoubt,
 } from "@quorate/contracts";
 import { awaitsDisks, type VmHostState } from "@quorate/core-vm";
-import { type DiskUser, type Hypervisor, snapshotObstacle, vmNumber, vmUser } from "@quorate/host";
+import { type Hypervisor, imagePathsOf, snapshotObstacle, vmNumber, vmUser } from "@quorate/host";
 import { type DiskFiles, hasSavedState, withMovedFiles } from "@quorate/host/resources";
 import type { Bus, BusSubscription } from "@quorate/runtime";
-import { type DiskUsersDeps, domainsOf } from "../storage/disk-users.ts";
+import { type DiskUsersDeps, domainTextsOf } from "../storage/disk-users.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { FileCopies } from "./file-copies.ts";
 
@@ -31,6 +31,8 @@ interface DiskMovesOptions {
   readonly copies: Pick<FileCopies, "serve" | "expect" | "forget">;
   /** Returns the record of a stopped VM with the doubts that a start would have. */
   examined(record: VmRecord): Promise<VmRecord>;
+  /** The definitions of the managed VMs whose newest record is on this host. libvirt need not know the stopped ones. */
+  managedHere(): Promise<{ name: string; xml: string }[]>;
   /** The names of the snapshots that the cluster keeps for libvirt's tools. */
   storedSnapshots(uuid: string): Promise<string[]>;
   host(): Readonly<VmHostState>;
@@ -140,25 +142,48 @@ export class DiskMoves {
     return files.place(path, isArriving ? undefined : mediumBytes, definitions.sharedMounts);
   }
 
-  /** Finds a domain of this host that has one of the images, under any path. */
+  /** Finds a domain or a VM of this host that may have one of the images, under any path, or as a backing file. */
   async #otherUse(
     images: readonly { from: string }[],
-    isOwn: (domain: DiskUser) => boolean,
+    isOwn: (domain: { name: string; isActive: boolean }) => boolean,
   ): Promise<{ why: string; hint: string } | null> {
     const { hypervisor, files, bus } = this.#options;
-    const domains = await domainsOf({ hypervisor, vmLoop: { host: this.#options.host() } });
-    const others = domains.filter((each) => !isOwn(each));
-    for (const { from } of images) {
-      const path = await files.findSame(
-        from,
-        others.flatMap(({ paths }) => paths),
-      );
-      const user = others.find(({ paths }) => path !== null && paths.includes(path));
-      if (user !== undefined)
+    if (images.length === 0) return null;
+    const domains = await domainTextsOf({ hypervisor, vmLoop: { host: this.#options.host() } });
+    const managed = (await this.#options.managedHere()).map((each) => ({
+      ...each,
+      isActive: domains.some(({ name, isActive }) => isActive && name === each.name),
+    }));
+    const others = [...managed, ...domains].filter((each) => !isOwn(each));
+    const imageAmong = async (paths: readonly string[]) => {
+      for (const { from } of images) if ((await files.findSame(from, paths)) !== null) return from;
+      return null;
+    };
+    for (const { name, isActive, xml } of others) {
+      const [quoted, there] = [quotedForShell(name), `On node ${bus.nodeId}:`];
+      const edit = managed.some((each) => each.name === name)
+        ? `See: quorate vm show ${quoted}`
+        : `${there} virsh edit ${quoted}`;
+      const named = await imageAmong(imagePathsOf(xml, name));
+      if (named !== null)
         return {
-          why: `the domain ${user.name} has its image ${from} too`,
-          hint: `Give that domain a copy of the file, or remove the disk from it. On node ${bus.nodeId}: virsh edit ${quotedForShell(user.name)}`,
+          why: `the domain ${name} has its image ${named} too`,
+          hint: `Give that domain a copy of the file, or remove the disk from it. ${edit}`,
         };
+      // The live XML of an active domain names all its backing files.
+      for (const { target, paths, unknownBelow } of isActive ? [] : await files.chainsOf(xml, name)) {
+        const backing = await imageAmong(paths);
+        if (backing !== null)
+          return {
+            why: `the domain ${name} is backed by its image ${backing}`,
+            hint: `Start that domain, and make its disk independent. ${there} virsh blockpull ${quoted} ${target} --wait`,
+          };
+        if (unknownBelow !== undefined)
+          return {
+            why: `the backing files of ${unknownBelow} cannot be read, so the domain ${name} may need its images`,
+            hint: `Repair that file, name its backing files in that domain's definition, or remove the disk from it. ${edit}`,
+          };
+      }
     }
     return null;
   }
@@ -178,14 +203,12 @@ export class DiskMoves {
   ): Promise<SourceFiles> {
     const { vm } = running;
     const files = await this.#options.files.survey(running, known);
+    const start = `Start the VM first (quorate vm start ${quotedForShell(vm)}). `;
+    for (const obstacle of running.live === null ? files.obstacles : [])
+      if (obstacle.needsNoStart !== true) obstacle.hint = start + obstacle.hint;
     const snapshots = await this.#options.hypervisor.snapshots(vm);
     // The remedy for internal snapshots comes first, because this one would hide them from libvirt.
     if (snapshots.length > 0) files.obstacles.push(snapshotObstacle(vm, snapshots));
-    if (running.live === null) {
-      // Those remedies are commands for a running domain.
-      const start = `Start the VM first (quorate vm start ${quotedForShell(vm)}). `;
-      for (const obstacle of files.obstacles) obstacle.hint = start + obstacle.hint;
-    }
     const shared = await this.#otherUse(files.images, ({ name }) => name === vm);
     if (shared !== null) files.obstacles.push({ ...shared, why: `${shared.why}, which a move would delete` });
     return files;

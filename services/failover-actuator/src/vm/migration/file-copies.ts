@@ -21,6 +21,7 @@ import { newMigrationRelay, startSourceRelay, startTargetRelay, withRelayFailure
 const SERVICE = "failover-actuator";
 const MIB = 2 ** 20;
 const PROGRESS_MS = 1000;
+const FILE_COPY = { connections: 2, isFileCopy: true } as const;
 const NO_MEMORY = {
   totalMib: 0,
   remainingMib: 0,
@@ -89,11 +90,15 @@ export class FileCopies {
   ): Promise<{ elapsedMs: number; sentMib: number }> {
     const { bus, files, relayUser, progressed } = this.#options;
     const media = move.media.flatMap((each) =>
-      each.isCopied ? { ...each, name: rawNameOf(each.from) } : [],
+      each.isCopied ? { ...each, name: rawNameOf(each.from), isMedium: true } : [],
     );
     const images =
       move.isStopped === true
-        ? move.images.map((each) => ({ ...each, name: imageNameOf(definition, each.target) }))
+        ? move.images.map((each) => ({
+            ...each,
+            name: imageNameOf(definition, each.target),
+            isMedium: false,
+          }))
         : [];
     const beganMs = performance.now();
     // The images count for a running VM too, so that libvirt's first figure is no step back.
@@ -103,7 +108,7 @@ export class FileCopies {
       elapsedMs: Math.round(performance.now() - beganMs),
       sentMib: Math.round((sentBytes + more) / MIB),
     });
-    for (const { to: path, name, sizeBytes } of [...media, ...images]) {
+    for (const { to: path, sizeBytes, ...source } of [...media, ...images]) {
       const [order, file] = [newMigrationRelay(address), { vm, placement, path }];
       const asked = bus.request(
         SERVICE,
@@ -113,7 +118,7 @@ export class FileCopies {
         FILE_SURVEY_LIMIT_MS,
       );
       const { port } = await unlessAborted(asked, signal);
-      const relay = await startSourceRelay(order, port, relayUser, { connections: 2, bandwidthMibPerS });
+      const relay = await startSourceRelay(order, port, relayUser, { ...FILE_COPY, bandwidthMibPerS });
       let percent = 0;
       leftBytes -= sizeBytes;
       const timer = setInterval(() => {
@@ -129,7 +134,7 @@ export class FileCopies {
       }, PROGRESS_MS);
       try {
         await files.send(
-          name,
+          source,
           { address: order.loopback, port, signal },
           (now) => (percent = Math.max(percent, now)),
         );
@@ -168,7 +173,7 @@ export class FileCopies {
 
   async #receive({ vm, placement, path, relay: order }: RequestBody<typeof SERVICE, "machine-receive-file">) {
     const { files, relayUser, logFailure } = this.#options;
-    const relay = await startTargetRelay(order, relayUser, undefined, { connections: 2, awaitsServer: true });
+    const relay = await startTargetRelay(order, relayUser, undefined, FILE_COPY);
     try {
       const server = { address: order.loopback, port: relay.port };
       this.#awaited(vm, placement);

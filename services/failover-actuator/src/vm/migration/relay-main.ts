@@ -104,8 +104,7 @@ async function receive(order: RelayOrder): Promise<number> {
     // libvirt has created the taps by now. While STP holds them back, the guest is better off on the source.
     if (order.vmNumber !== undefined) await awaitForwarding(order.vmNumber);
     const listens = () => isTrusted(order, ownerOf(order.loopback, port));
-    if (order.disks?.awaitsServer === true)
-      await poll(listens, { everyMs: 50, limitMs: HANDSHAKE_TIMEOUT_MS });
+    if (order.disks?.isFileCopy === true) await poll(listens, { everyMs: 50, limitMs: HANDSHAKE_TIMEOUT_MS });
     if (!listens()) fail(new Error(`no QEMU listens on ${order.loopback}:${port}`));
     join(connect({ host: order.loopback, port, allowHalfOpen: true }), remote);
   };

@@ -25,8 +25,8 @@ export interface RelayOrder extends MigrationRelay {
 /** Makes a relay carry the disks instead of the memory. The limit is for all connections together. */
 export interface DisksOrder {
   readonly connections: number;
-  /** The target's NBD server is started after its relay, so it may not listen yet. */
-  readonly awaitsServer?: true;
+  /** This process's tools are at both ends, instead of QEMU. The target's is started after its relay, so it may not listen yet. */
+  readonly isFileCopy?: true;
   readonly bandwidthMibPerS?: number | undefined;
 }
 
@@ -72,7 +72,7 @@ export function startTargetRelay(
     ...relay,
     role: "target",
     ports: MIGRATION_PORTS,
-    users: qemuUsers(),
+    users: disks?.isFileCopy === true ? [ownUser()] : qemuUsers(),
     account,
     vmNumber,
     disks,
@@ -86,7 +86,7 @@ export function startSourceRelay(
   account?: Account,
   disks?: DisksOrder,
 ): Promise<Relay> {
-  const users = disks === undefined ? [ownUser()] : qemuUsers();
+  const users = disks === undefined || disks.isFileCopy === true ? [ownUser()] : qemuUsers();
   return start({ ...relay, role: "source", ports: only(port), users, account, disks });
 }
 

@@ -33,26 +33,31 @@ export async function diskUsers(deps: DiskUsersDeps): Promise<DiskUser[]> {
   return users;
 }
 
-/** A disk that was attached to a running domain is only in its live XML. */
-export async function domainsOf({
+async function domainsOf(deps: DiskUsersDeps): Promise<DiskUser[]> {
+  return [...Map.groupBy(await domainTextsOf(deps), ({ name }) => name)].map(([name, versions]) => ({
+    kind: "unmanaged-vm",
+    name,
+    isActive: versions.some(({ isActive }) => isActive),
+    paths: [...new Set(versions.flatMap(({ xml }) => imagePathsOf(xml, name)))],
+  }));
+}
+
+/** A disk that was attached to a running domain is only in its live XML, so such a domain may be listed twice. */
+export async function domainTextsOf({
   hypervisor,
   vmLoop,
-}: Pick<DiskUsersDeps, "hypervisor" | "vmLoop">): Promise<DiskUser[]> {
+}: Pick<DiskUsersDeps, "hypervisor" | "vmLoop">): Promise<
+  { name: string; isActive: boolean; xml: string }[]
+> {
   const hasInstances = Object.values(vmLoop.host.vms).some(({ instance }) => instance !== null);
   if (!hasInstances && (await hypervisor.isAbsent())) return [];
   const active = (await hypervisor.inspect()).map(({ name }) => name);
   const all = [...(await hypervisor.definitions()), ...(await hypervisor.live(active))];
-  const users: DiskUser[] = [];
-  for (const [name, versions] of Map.groupBy(all, (domain) => domain.name)) {
-    const paths: string[] = [];
-    for (const { xml } of versions) {
-      const resolved = await resolveDefinition(xml, name, hypervisor.resources).catch((error: unknown) => {
-        if (error instanceof QuorateError && error.code === "DEFINITION_BROKEN") return xml;
-        throw error;
-      });
-      paths.push(...imagePathsOf(resolved, name));
-    }
-    users.push({ kind: "unmanaged-vm", name, isActive: active.includes(name), paths: [...new Set(paths)] });
-  }
-  return users;
+  return await Array.fromAsync(all, async ({ name, xml }) => {
+    const resolved = await resolveDefinition(xml, name, hypervisor.resources).catch((error: unknown) => {
+      if (error instanceof QuorateError && error.code === "DEFINITION_BROKEN") return xml;
+      throw error;
+    });
+    return { name, isActive: active.includes(name), xml: resolved };
+  });
 }

@@ -113,6 +113,16 @@ export function createHostParts(
       const { vmLoop, records } = later();
       return examined({ definitions, presence, records, otherNodes, inventory: vmLoop.inventory }, record);
     },
+    managedHere: () =>
+      Array.fromAsync(
+        later()
+          .vmLoop.inventory.all()
+          .filter((each) => each.node === node && each.record.wanted !== "undefined"),
+        async ({ record }) => ({
+          name: record.vm,
+          xml: (await definitions.find(record.definition, otherNodes())).xml,
+        }),
+      ),
     storedSnapshots: async (uuid) => {
       const { vmLoop, records } = later();
       const digest = vmLoop.host.config.followsTools === true ? records.catalogOf(uuid) : null;
