@@ -1,41 +1,39 @@
-import type { SourceFiles, VmRecord } from "@quorate/contracts";
+import { MOVE_HOLD, type VmRecord } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
-import { describe, expect, it } from "vitest";
-import { DiskMoves } from "../../src/vm/migration/disk-moves.ts";
+import { expect, it, vi } from "vitest";
+import { cancelMigration } from "../../src/vm/commands/cancel-migration.ts";
+import { commitWithDefinition, subjectOf } from "../../src/vm/replication/subject.ts";
 
-const VM = "stopped-move-test";
+const VM = "a";
+const PLACEMENT = { term: 1, number: 1 };
+const RECORD = { vm: VM, definition: "a", wanted: "stopped", placement: PLACEMENT, released: { to: null } };
 
-/** The source's last check before it copies a stopped VM that has no files. */
-function check({ doubts = {}, snapshots = [] as string[], obstacles = [] as SourceFiles["obstacles"] }) {
-  const record = { vm: VM, definition: "a", released: { to: null } } as VmRecord;
-  const options = {
-    files: { survey: () => ({ images: [], media: [], obstacles }) },
-    hypervisor: { snapshots: () => [], isAbsent: () => true },
-    definitions: { get: () => ({ xml: "", digest: "a", parsed: { uuid: "1" } }) },
-    host: () => ({ vms: { [VM]: { record, instance: null } } }),
-    examined: () => ({ ...record, ...doubts }),
-    storedSnapshots: () => snapshots,
-  };
-  const moves = new DiskMoves(options as unknown as ConstructorParameters<typeof DiskMoves>[0]);
-  return moves.checkDeparture(VM, { images: [], media: [] });
-}
+it.each([
+  ["during the copy", { released: null, started: { hold: MOVE_HOLD } }],
+  ["after the hand-over", { released: { to: PLACEMENT, disks: { from: 4, to: 8 } } }],
+])("a replication neither begins nor is committed %s", async (_when, change) => {
+  let record = { ...RECORD, storages: [] } as unknown as VmRecord;
+  const deps = {
+    records: { prepare: () => {}, basis: () => {}, desired: {}, replications: new Map() },
+    inventory: { ofVm: () => ({ node: 4, record }) },
+    vmLoop: { cluster: { nodes: [], reports: {} } },
+    definitions: { get: () => ({ digest: "a" }) },
+    replicated: { active: [] },
+    otherNodes: () => [],
+  } as never;
+  const subject = await subjectOf(deps, VM);
+  record = { ...record, ...change } as VmRecord;
+  await expect(subjectOf(deps, VM)).rejects.toThrow(mentioning("being moved"));
+  const decide = () => ({ replication: { id: "r", epoch: 1 }, xml: "" }) as never;
+  await expect(commitWithDefinition(deps, subject, undefined, decide)).rejects.toThrow(
+    mentioning("being moved"),
+  );
+});
 
-describe("the source of a stopped VM's move", () => {
-  it("refuses it while an overlay may have newer data, because its backing file would be deleted", async () => {
-    await expect(check({})).resolves.toBeUndefined();
-    const doubts = { diskDoubts: { definition: "a", disks: [] } };
-    await expect(check({ doubts })).rejects.toMatchObject({ code: "UNSAFE", hint: mentioning("vm start") });
-  });
-
-  it("refuses it for the snapshots that the cluster keeps", async () => {
-    await expect(check({ snapshots: ["monday"] })).rejects.toThrow(mentioning("snapshots", "monday"));
-  });
-
-  it("says that a remedy for a running domain needs a start", async () => {
-    await expect(check({ obstacles: [{ why: "it is odd", hint: "virsh blockcopy" }] })).rejects.toMatchObject(
-      {
-        hint: mentioning(`quorate vm start ${VM}`, "virsh blockcopy"),
-      },
-    );
-  });
+it("a request that still waits for its hold can be cancelled", () => {
+  const master = { term: 1, stateOf: () => ({ name: "unplaced", owner: null }), requestedTargetOf: () => 8 };
+  const vmLoop = { master, cluster: { reports: {} }, toMaster: vi.fn<() => void>() };
+  const deps = { vmLoop, inventory: { find: () => ({ node: 4 }) } };
+  expect(cancelMigration(deps as never, { vm: VM })).toEqual({ from: 4, to: 8 });
+  expect(vmLoop.toMaster).toHaveBeenCalledWith({ kind: "cancel-move", vm: VM });
 });

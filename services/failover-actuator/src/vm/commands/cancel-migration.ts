@@ -1,9 +1,10 @@
 import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
-import { migrationOf, restartOf, type VmsLoop } from "@quorate/core-vm";
+import { type Inventory, migrationOf, restartOf, type VmsLoop } from "@quorate/core-vm";
 import { masterTerm } from "./confirm-off.ts";
 
 interface CancelDeps {
   readonly vmLoop: Pick<VmsLoop, "master" | "cluster" | "toMaster">;
+  readonly inventory: Pick<Inventory, "find">;
 }
 
 /** Cancels a VM's restart or live migration, or a pending request for one. This runs on the master. */
@@ -14,7 +15,8 @@ export function cancelMigration(
   masterTerm(deps);
   const { master, cluster } = deps.vmLoop;
   const state = master.stateOf(vm);
-  const from = state?.owner ?? null;
+  // A stopped VM has no owner until its disks are held.
+  const from = state?.owner ?? deps.inventory.find(vm)?.node ?? null;
   const restart = state?.name === "restarting" && state.restart.hasFailed !== true ? state.restart : null;
   const to = (migrationOf(state) ?? restart)?.to ?? master.requestedTargetOf(vm);
   if (from === null || to === undefined) {

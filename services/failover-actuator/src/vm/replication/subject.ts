@@ -4,6 +4,7 @@ import {
   MOVE_HOLD,
   type NodeId,
   QuorateError,
+  quotedForShell,
   type Replication,
   replicatedStorage,
   type VmId,
@@ -55,12 +56,7 @@ export async function subjectOf(deps: SubjectDeps, vm: VmId): Promise<Subject> {
   if (current === undefined || current.record.wanted === "undefined") throw unknownVm(vm);
   const { node, record } = current;
   refuseHeld(record);
-  if (record.started?.hold === MOVE_HOLD)
-    throw new QuorateError(
-      "MACHINE_BUSY",
-      `${vm} is being moved with its disks.`,
-      "Try again when that has ended.",
-    );
+  refuseDuringDiskMove(record);
   const known = await deps.definitions.get(record.definition, [node, ...deps.otherNodes()]);
   const replication = deps.replicated.active.find(({ id }) =>
     record.storages.includes(replicatedStorage(id)),
@@ -89,12 +85,20 @@ export async function commitWithDefinition(
     const isNext = (deps.records.replications.get(replication.id)?.epoch ?? 0) === replication.epoch - 1;
     const isSame = current?.node === node && current.record.definition === known.digest;
     if (!isNext || !isSame || current.record.wanted === "undefined") throw changedMeanwhile(vm);
+    refuseDuringDiskMove(current.record);
     const parsed = deps.definitions.read(xml, `the definition of ${vm}`);
     const settings = settingsOfDefinition({ digest: definitionDigest(xml), xml, parsed });
     const write = { desired: afterCommand(stored, desired, { by: by ?? null, settings }), xml, replication };
     return Promise.resolve([write] as const);
   });
   await confirmation(deps, entry);
+}
+
+/** Once the source has handed the disks over, the target may have claimed them unheard, and the source's would be deleted. */
+function refuseDuringDiskMove({ vm, started, released }: VmRecord): void {
+  if (started?.hold !== MOVE_HOLD && released?.disks === undefined) return;
+  const hint = `Try again when that has ended. See: quorate vm show ${quotedForShell(vm)}`;
+  throw new QuorateError("MACHINE_BUSY", `${vm} is being moved with its disks.`, hint);
 }
 
 function changedMeanwhile(vm: VmId): QuorateError {
