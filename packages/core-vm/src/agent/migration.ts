@@ -14,7 +14,7 @@ import type { VmOperation } from "./operations.ts";
 import type { VmFacts } from "./facts.ts";
 import type { VmContext, VmHostState } from "./state.ts";
 import { addSample, beginHistory, type ProgressHistory, stallOf } from "./migration-progress.ts";
-import { runningSize, samePlacement } from "../placement.ts";
+import { isHeldForMove, runningSize, samePlacement } from "../placement.ts";
 import { type StepError, orderStep, waitsUntil } from "@quorate/core-step";
 
 export const MOVE_STALLED = "VM_MOVE_STALLED";
@@ -47,15 +47,16 @@ export function giveUpStalled(context: VmContext, facts: VmFacts): void {
   else if (migration.cancelled === null) {
     const { atUs, why } = stallOf(migration.history);
     if (waitsUntil(context, atUs)) return;
-    const hint = stallHint(vm, migration.history);
+    const hint = stallHint(vm, migration.history, isHeldForMove(facts.record));
     facts.migration = { ...migration, cancelled: { code: MOVE_STALLED, message: why, hint } };
-    const message = `The live migration of ${vm} to node ${migration.to} was aborted: ${why}.`;
+    const message = `The move of ${vm} to node ${migration.to} was aborted: ${why}.`;
     context.recordReason("VM_MOVE_STALLED", message, { vm, to: migration.to });
   }
   cancelMigration(context, facts);
 }
 
-export function stallHint(vm: VmId, { latest }: ProgressHistory): string {
+export function stallHint(vm: VmId, { latest }: ProgressHistory, isStopped = false): string {
+  if (isStopped) return "Check the network between the hosts, and the disks of both. Then try again.";
   if (latest?.round === 0)
     return "Check the network between the hosts, raise the limit (migration_bandwidth, or --bandwidth of quorate vm move), or try again when the guest writes less.";
   // The target's QEMU opens the disks before any memory is sent, and waits for their server without a timeout.

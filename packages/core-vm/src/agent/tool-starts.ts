@@ -3,7 +3,7 @@
  * as for any start, and the step `start-instance` lets libvirt continue.
  */
 import { quotedForShell, type VmId } from "@quorate/contracts";
-import { samePlacement } from "../placement.ts";
+import { isHeldForMove, samePlacement } from "../placement.ts";
 import { noteEnd, setGone } from "./observe.ts";
 import { type InstanceEnd, instanceKey } from "./operations.ts";
 import { isHold, type VmFacts } from "./facts.ts";
@@ -18,6 +18,7 @@ export function objectionToToolStart(state: VmHostState, vm: VmId, nowUs: number
   const { record = null, instance = null } = state.vms[vm] ?? {};
   if (state.config.followsTools !== true || record === null || record.wanted === "undefined")
     return "it does not belong to this host";
+  if (isHeldForMove(record)) return "it is being moved with its disks";
   if ((record.hold ?? record.started?.hold) !== undefined) return "its disks are held by quorate vm hold";
   if (leaseVerdict(state, nowUs) !== "yes") return "this host has no quorum";
   if (state.leaving !== null) return "this host is being stopped";

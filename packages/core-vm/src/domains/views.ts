@@ -3,7 +3,7 @@ import { isAdoptedProcess, type NodeId, type SeenDomain, type VmRecord } from "@
 import type { VmHostState } from "../agent/state.ts";
 import type { DesiredVms, StoredRecord } from "../cluster/cluster-vms.ts";
 import { definitionSerial, desiredOf } from "../desired.ts";
-import { nameOf } from "../placement.ts";
+import { isHeldForMove, nameOf } from "../placement.ts";
 import type { BaselineFacts, DomainGoal, DomainView, StoredDefinition } from "./state.ts";
 import { domainStateOf } from "../agent/unmanaged.ts";
 
@@ -99,6 +99,8 @@ function goalOf(sources: ViewSources, newest: StoredRecord, uuid: string): Domai
   const catalog = sources.catalogOf(uuid);
   const stored: StoredDefinition = { definition, serial, isGated: gated, storages, catalog };
   if (config.followsTools !== true) return { kind: "absent", stored, why: "libvirt_tools is not follow" };
+  if (isHeldForMove(newest.record))
+    return { kind: "absent", stored, why: "it is being moved with its disks" };
   if (isHeld(newest.record)) return { kind: "absent", stored, why: "its disks are held by quorate vm hold" };
   if (!belongsTo(config.node, newest)) return { kind: "absent", stored, why: "another host has it" };
   const [state, placement] = [domainStateOf(sources.host, vm), vms[vm]?.instance?.placement ?? null];

@@ -25,7 +25,7 @@ export function cancelMove(masterState: MasterState, vm: VmId, nowUs: number): v
 }
 
 export function recordCancellation(context: RelocatorContext, vm: VmId, by: Issuer | undefined): void {
-  const what = context.masterState.table[vm]?.state.name === "restarting" ? "restart" : "live migration";
+  const what = context.masterState.table[vm]?.state.name === "restarting" ? "restart" : "move";
   context.recordReason("VM_MOVE_CANCELLED", `An operator cancelled the ${what} of ${vm}.`, { vm }, by);
 }
 

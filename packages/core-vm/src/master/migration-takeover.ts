@@ -53,7 +53,7 @@ export function takeOverMove(context: RelocatorContext, entry: VmEntry): void {
   entry.mark = reported?.mark;
   const cancelled = reported?.cancelling === true;
   const migration = { to, target, sinceUs: context.nowUs, leftAtUs: null, cancelled, awaitsTarget: true };
-  const message = `The live migration of ${vm} from node ${owner} to node ${to} goes on under this master.`;
+  const message = `The move of ${vm} from node ${owner} to node ${to} goes on under this master.`;
   context.recordReason("VM_MOVE_TAKEN_OVER", message, { vm, from: owner, to });
   changeState(context, entry, { name: "migrating", owner, migration });
 }

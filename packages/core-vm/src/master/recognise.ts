@@ -182,7 +182,7 @@ function findOwner(context: RelocatorContext, vm: VmId): Found | null {
   const moved = movedInstance(context, vm);
   if (moved !== null) return moved;
   const source = sourceOfEndingMove(context, vm);
-  if (source !== null) return foundAt(source, "its live migration from there is just ending");
+  if (source !== null) return foundAt(source, "its move from there is just ending");
   // An instance whose host was out may have been superseded by a placement that only a dead host knows of.
   const everybody = nodes.every((node) => answered(context, node));
   if (best !== undefined && newer && everybody) {
@@ -263,7 +263,7 @@ function movedInstance(context: RelocatorContext, vm: VmId): Found | null {
     const instance = instanceAt(context, node, vm);
     if (instance?.state !== "incoming-complete" || !samePlacement(instance.placement, target)) continue;
     if (isFenced(context, node)) return null;
-    return { owner: node, placement: target, why: `it was live-migrated there from node ${newest.node}` };
+    return { owner: node, placement: target, why: `it was moved there from node ${newest.node}` };
   }
   return null;
 }

@@ -49,7 +49,7 @@ export class MoveLog {
       matters &&
       failedAtMs > (printed.failedAtMs ?? -Infinity) + SAME_FAILURE_MS
     ) {
-      lines.push(`${vm}: the live migration to node ${failure.to} failed: ${failure.why}.`);
+      lines.push(`${vm}: the move to node ${failure.to} failed: ${failure.why}.`);
       if (failure.hint !== undefined && failure.hint !== printed.hint)
         lines.push(`  what to do: ${failure.hint}`);
       Object.assign(printed, { failedAtMs, hint: failure.hint });
