@@ -186,7 +186,7 @@ export class DiskFiles {
   ): Promise<void> {
     const [server, options] = [`nbd://${address}:${port}`, { ...COPY_OPTIONS, signal }];
     const onOutput = (text: string) => onPercent(Number(/.*\(([\d.]+)\//s.exec(text)?.[1] ?? 0));
-    // A guest may have a floppy open for writing. The target compares a medium's checksum.
+    // Another guest may have a floppy open for writing. The target compares a medium's checksum.
     const source = isMedium ? ["-U", name] : [name];
     const convert = ["qemu-img", "convert", "-p", "-n", "--target-is-zero", "-O", "raw", ...source, server];
     await runToolOrThrow(this.#files, [...WITH_PARENT, ...convert], { ...options, onOutput });

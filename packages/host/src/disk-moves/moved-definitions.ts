@@ -65,10 +65,13 @@ export function localFilesOf({ vm, live, definition, sharedMounts }: RunningFile
       continue;
     // A definition need not name the backing file that is in an image's header.
     const isAlone = layers.length === 1 && (live !== null || formatOf(element) === "raw");
-    if (isAlone && attribute(element, "type") === "file") files.media.push({ target, from });
+    // libvirt does not copy a floppy, so the guest's writes after Quorate's copy would be lost.
+    const isWritten =
+      live !== null && attribute(element, "device") === "floppy" && child(element, "readonly") === null;
+    if (isAlone && !isWritten && attribute(element, "type") === "file") files.media.push({ target, from });
     else
       files.obstacles.push({
-        why: `the medium in ${target} (${from}) is a device, or may have a backing file`,
+        why: `the medium in ${target} (${from}) ${isWritten ? "is writable" : "is a device, or may have a backing file"}`,
         hint: `Eject or detach it on the VM's host: virsh change-media ${quotedForShell(vm)} ${target} --eject`,
       });
   }
