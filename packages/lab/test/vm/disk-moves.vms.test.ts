@@ -114,6 +114,9 @@ describe.runIf(process.arch === "x64")("a move with disks", { timeout: 240_000 }
     ["source", SOURCE],
     ["target", TARGET],
   ])("is undone when the failover-actuator of the %s is killed", async (_role, id) => {
+    // A master that is killed forgets the cause.
+    if ((await product.status(THIRD))?.leader === TARGET)
+      await succeeds(THIRD, "master", "move", String(SOURCE));
     const { ended } = await beginSlowMove();
     await product.lab.signalNamed(id, "failover-actuator", "SIGKILL");
     const { code, stderr } = await ended;
