@@ -10,11 +10,10 @@ import { on, once } from "node:events";
 import { inspect } from "node:util";
 import { readDefinition } from "../../src/definition/read-definition.ts";
 import { followDisks } from "../../src/definition/running-disks.ts";
-import { storageLinkName } from "../../src/definition/vm-number.ts";
-import { GateMonitor, type MonitoredState } from "../../src/gate-monitor/gate-monitor.ts";
 import { privatePath } from "../../src/storage/nfs/exports.ts";
 import { toolCommand } from "../../src/tools/run-tool.ts";
 import { expiry } from "./expiry.ts";
+import { flushed } from "./flushed.ts";
 import {
   crashes,
   define,
@@ -128,45 +127,7 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     await second.release(vm);
   },
 
-  /** The guest is quiet, and nobody answers the gate monitor. */
-  async flushed() {
-    const path = await image();
-    const vm = await define(disk(path));
-    await start(vm);
-    let states: Map<number, MonitoredState> | null = null;
-    const monitor = new GateMonitor(first.context, "/run/world");
-    await monitor.connect({ states: () => states, onMissingGate: () => {} });
-    // A monitor that a failure left behind would isolate the VMs of all later scenarios.
-    await using ending = new AsyncDisposableStack();
-    ending.defer(() => monitor.end());
-    equal(await sh("systemctl is-active quorate-gate-monitor"), "active\n");
-    // A firewall with a NAT chain keeps the client's translation alive.
-    const reload =
-      "nft 'flush ruleset; table ip own { chain nat { type nat hook postrouting priority 0; masquerade; }; }'";
-    const isIsolated = async () => (await sh("ip -brief link")).includes("quorate-drop");
-    const isLinkUp = async () => (await sh("ip -brief link show up")).includes(storageLinkName(vm.number));
-    await until("the monitor to know the gate", async () =>
-      (await sh("cat /run/world/gate-monitor/state || true")).includes(String(vm.user)),
-    );
-    await first.closeGate(vm);
-    await until("the isolation", async () => !(await isLinkUp()));
-    await sh(reload);
-    await guestIo(vm, "aio_write -P 2 0 256k");
-    await until("TCP to repeat the write in vain", async () =>
-      /backoff:[3-9]/.test(await sh(`nsenter --net=/run/quorate-storage/${vm.number}.net ss -Hti`)),
-    );
-    ok(await holds(path, 1));
-    states = new Map([[vm.number, "owned"]]);
-    await until("the isolation to end", async () => !(await isIsolated()));
-    await sh("nft delete table ip own");
-    await first.open(vm);
-    await first.storage.reconnect(vm);
-    await guestIo(vm, "aio_flush");
-    ok(await holds(path, 2));
-    // Under emulation the monitor takes the whole CPU while a gate is closed, and the release runs at low priority.
-    await ending.disposeAsync();
-    await destroy(vm);
-  },
+  flushed: async () => flushed(await image()),
 
   /** A late renewal closes the gate for a moment, and its reopening resets the VM's connections. */
   async reopening() {

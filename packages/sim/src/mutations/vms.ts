@@ -319,6 +319,12 @@ export const VM_GUARDS = guards({
         find: "    if (why === null) continue;",
         replace: "    if (why === null || node > 0) continue;",
       },
+      // A proof that is stored would keep the host out of the view.
+      {
+        file: "packages/core-vm/src/master/relocator.ts",
+        find: "  reviseStoredProofs(context);",
+        replace: "",
+      },
     ],
     attempts: [seedsOf("ungated-confirmed", 10)],
   },
