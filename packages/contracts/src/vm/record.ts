@@ -272,6 +272,8 @@ export const VmRecordSchema = z.object({
     .object({
       to: PlacementNameSchema.nullable(),
       ranWith: z.string().optional(),
+      /** Set with `ranWith`: no gate held that instance, whatever the record's definition says. */
+      wasUngated: z.literal(true).optional(),
       removed: z.array(z.string()).optional(),
       /** The local disks went along, from the writer's host to node `to`. It is removed when the old images are. */
       disks: z.object({ from: NodeIdSchema, to: NodeIdSchema, move: DiskMoveSchema }).optional(),

@@ -247,10 +247,12 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   // An instance that already exists, for example after a live migration, runs with the definition that its source
   // started.
   const fresh = startedFrom(record);
-  const { ranWith: arrivedWith, removed } = ordered.released ?? {};
+  const { ranWith: arrivedWith, removed, wasUngated } = ordered.released ?? {};
   const arrived =
     ordered.started ??
-    (arrivedWith === undefined ? fresh : { ...fresh, arrivedWith, ...(removed && { removed }) });
+    (arrivedWith === undefined
+      ? fresh
+      : { ...fresh, arrivedWith, ...(wasUngated && { gated: false }), ...(removed && { removed }) });
   // A placement for a hold never boots the guest, and neither does one that a hold has overtaken.
   const hold = (ordered.hold ?? record.hold)?.id;
   const started = facts.instance === null ? { ...fresh, ...(hold !== undefined && { hold }) } : arrived;

@@ -1,5 +1,5 @@
 /** Removes an instance and its storage connections, and then releases its placement. */
-import { type Reason, runningDefinition, type VmRecord } from "@quorate/contracts";
+import { isAdoptedProcess, type Reason, runningDefinition, type VmRecord } from "@quorate/contracts";
 import { clearFailure, hasFailed, orderStep, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
 import { hasStep, killIfBlocked, killKey } from "./blocked.ts";
@@ -125,11 +125,14 @@ export function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
   const ranWith = record.started?.arrivedWith ?? runningDefinition(record);
   const removed = record.started?.removed;
   const isChanged = facts.movedTo !== null && ranWith !== record.definition;
+  // A migration gives an adopted VM a process that the gates hold, but takes every device along.
+  const keepsUngated = record.started?.gated === false && !isAdoptedProcess(record);
   const sent = facts.movedTo === null ? undefined : facts.sentDisks;
   const released = {
     to: facts.movedTo,
     ...(sent && { disks: { from: context.state.config.node, ...sent } }),
     ...(isChanged ? { ranWith, ...(removed && { removed }) } : {}),
+    ...(isChanged && keepsUngated && { wasUngated: true as const }),
   };
   facts.record = {
     ...markedForRelease(context.state, facts, record),

@@ -1,4 +1,4 @@
-import { guards, seedsOf } from "./mutation.ts";
+import { defaultSeed, guards, seedsOf } from "./mutation.ts";
 
 const SURVEY = "packages/core-vm/src/master/queries.ts";
 const PLACEMENT = "packages/core-vm/src/placement.ts";
@@ -327,6 +327,17 @@ export const VM_GUARDS = guards({
       },
     ],
     attempts: [seedsOf("ungated-confirmed", 10)],
+  },
+  "ungated-instance-stays-ungated": {
+    rule: "An ungated instance is ungated after a live migration too, whatever the VM's next definition is.",
+    edits: [
+      {
+        file: "packages/core-vm/src/agent/instances.ts",
+        find: "wasUngated && { gated: false }",
+        replace: "{}",
+      },
+    ],
+    attempts: [defaultSeed(9801691)],
   },
   "what-was-started-counts": {
     rule: "An expired lease fences a VM only if the running instance is gated, whatever the VM's next definition is.",
