@@ -132,8 +132,8 @@ describe("discovery", () => {
 describe("a VM whose disk is a file", () => {
   it("is bound to its host until the directory is configured as shared", async () => {
     const config = configFor([4]);
+    // Without a quorum the VM does not start, so no mark adds to its revisions.
     const host = await site.host(4, config);
-    host.publishQuorum({});
     const { obstacles, replicable } = await host.define("vm1", 1, localDefinitionOf("vm1", 1));
     expect([obstacles, replicable]).toEqual([[mentioning("host", "only")], true]);
     const record = () => host.components.vmLoop.host.vms["vm1"]?.record;

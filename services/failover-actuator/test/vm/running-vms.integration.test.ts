@@ -317,8 +317,10 @@ describe("a VM with a backup's snapshot", () => {
       { vm: "vm1", reason: { code: "VM_LOCAL_STORAGE", message: expect.stringContaining(OVERLAY) } },
     ]);
     await until("it is told", () => two.logged.join("\n").includes("VM_CHANGED"));
+    await until("it needs no lease", () => heard()?.unprotected?.stage === "open");
     change(two, () => plain);
     await until("the master knows that it is merged", () => heard()?.storage === "shared");
+    await until("it needs its lease again", () => heard()?.unprotected === undefined);
     expect(heard()).toMatchObject({ gated: true, snapshot: null, started: { gated: true } });
     expect((await plan()).placed).toMatchObject([{ vm: "vm1", from: 2, to: 4 }]);
     await until("its gates are open", () => two.isOpen(1));
