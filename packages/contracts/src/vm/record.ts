@@ -266,13 +266,13 @@ export const VmRecordSchema = z.object({
   /**
    * The placement has ended on the writer's host: no instance is left and none will be started under it. This is
    * written to disk before it is reported. `to` is the placement of the target of a live migration, and `ranWith`
-   * the definition of the instance that went there, if that is not the record's. `removed` is that instance's too.
+   * the definition of the instance that went there, if that differs from the record. `removed` is that instance's too.
    */
   released: z
     .object({
       to: PlacementNameSchema.nullable(),
       ranWith: z.string().optional(),
-      /** Set with `ranWith`: no gate held that instance, whatever the record's definition says. */
+      /** No gate held the instance that went there, whatever the record's definition says. */
       wasUngated: z.literal(true).optional(),
       removed: z.array(z.string()).optional(),
       /** The local disks went along, from the writer's host to node `to`. It is removed when the old images are. */

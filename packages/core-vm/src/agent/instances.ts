@@ -248,11 +248,11 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   // started.
   const fresh = startedFrom(record);
   const { ranWith: arrivedWith, removed, wasUngated } = ordered.released ?? {};
-  const arrived =
-    ordered.started ??
-    (arrivedWith === undefined
-      ? fresh
-      : { ...fresh, arrivedWith, ...(wasUngated && { gated: false }), ...(removed && { removed }) });
+  const arrived = ordered.started ?? {
+    ...fresh,
+    ...(arrivedWith !== undefined && { arrivedWith, ...(removed && { removed }) }),
+    ...(wasUngated && { gated: false }),
+  };
   // A placement for a hold never boots the guest, and neither does one that a hold has overtaken.
   const hold = (ordered.hold ?? record.hold)?.id;
   const started = facts.instance === null ? { ...fresh, ...(hold !== undefined && { hold }) } : arrived;

@@ -124,9 +124,10 @@ export function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
   // The instance takes the disks that were attached to it along.
   const ranWith = record.started?.arrivedWith ?? runningDefinition(record);
   const removed = record.started?.removed;
-  const isChanged = facts.movedTo !== null && ranWith !== record.definition;
   // A migration gives an adopted VM a process that the gates hold, but takes every device along.
   const keepsUngated = record.started?.gated === false && !isAdoptedProcess(record);
+  const isChanged =
+    facts.movedTo !== null && (ranWith !== record.definition || (keepsUngated && record.gated));
   const sent = facts.movedTo === null ? undefined : facts.sentDisks;
   const released = {
     to: facts.movedTo,
