@@ -246,6 +246,7 @@ export {
   type DiskMoveRequest,
   diskMoveRequest,
   pathsToAsk,
+  outcomeOnNfs,
   planDiskMove,
   refuseHostsWithoutDiskMoves,
   refuseLackingTarget,

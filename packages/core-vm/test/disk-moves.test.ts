@@ -2,7 +2,7 @@ import { type SourceFiles, type TargetPlace, VM_FEATURES, type VmRecord } from "
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { addSample, beginHistory, stallOf } from "../src/agent/migration-progress.ts";
-import { diskMoveRequest, pathsToAsk, planDiskMove } from "../src/index.ts";
+import { diskMoveRequest, outcomeOnNfs, pathsToAsk, planDiskMove } from "../src/index.ts";
 import { CASES } from "./support/disk-move-cases.ts";
 import { emptyReport, record } from "./support/master-bench.ts";
 
@@ -78,7 +78,13 @@ describe("its plan", () => {
     media: [{ target: "sda", from: "/images/seed.iso", sizeBytes: MIB, sha256: "seed" }],
     obstacles: [],
   };
-  const fileSystem = { device: "8", kind: "local", freeBytes: 10 * GIB, totalBytes: 100 * GIB } as const;
+  const fileSystem = {
+    device: "8",
+    kind: "local",
+    isWritable: true,
+    freeBytes: 10 * GIB,
+    totalBytes: 100 * GIB,
+  } as const;
 
   function plan(
     directory: string | undefined,
@@ -113,6 +119,24 @@ describe("its plan", () => {
     expect(() => plan(undefined, having("other"))).toThrow(mentioning("/images/seed.iso", "exists"));
   });
 
+  it("puts all files into a directory on NFS, also a medium that the target has on its own disk", () => {
+    const found = (path: string): Partial<TargetPlace> =>
+      path.startsWith("/nfs")
+        ? { fileSystem: { ...fileSystem, kind: "nfs" } }
+        : { exists: true, sha256: "seed" };
+    expect(plan("/nfs", found)).toEqual(["/nfs/a.qcow2", "/nfs/b.qcow2", "/nfs/seed.iso"]);
+  });
+
+  it("promises a failover on NFS only if nothing else prevents it, and refuses an export that cannot be fenced", () => {
+    const request = { vm: "a", from: 1, to: 2, directory: "/nfs" };
+    const found = { isFenced: true, warnings: [], obstacles: [], hasHostNetworks: false };
+    expect(outcomeOnNfs(request, found)).toMatch(/can fail over/);
+    expect(outcomeOnNfs(request, { ...found, hasHostNetworks: true })).toMatch(/but its network/);
+    expect(outcomeOnNfs(request, { ...found, obstacles: ["it has a PCI card"] })).toMatch(/but.*PCI card/);
+    const unfenced = { ...found, isFenced: false, warnings: ["it uses Kerberos"] };
+    expect(() => outcomeOnNfs(request, unfenced)).toThrow(mentioning("Kerberos"));
+  });
+
   it("adds up the disks that share a file system, and leaves a reserve", () => {
     const tight = { ...fileSystem, freeBytes: 8.5 * GIB };
     expect(() => plan(undefined, () => ({ fileSystem: tight }))).toThrow(mentioning(9217, 8704));
@@ -123,6 +147,8 @@ describe("its plan", () => {
     ["exists", { exists: true }],
     ["no directory /data", { fileSystem: null }],
     ["shared storage", { fileSystem: { ...fileSystem, kind: "shared" } }],
+    ["names that directory", { fileSystem: { ...fileSystem, kind: "nfs" } }],
+    ["may not create", { fileSystem: { ...fileSystem, isWritable: false } }],
     ["memory", { fileSystem: { ...fileSystem, kind: "memory" } }],
   ] as const)("refuses a place: %s", (why, place) => {
     expect(() => plan(undefined, only("/data/b.qcow2", place))).toThrow(mentioning(why));

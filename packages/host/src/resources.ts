@@ -63,4 +63,4 @@ export { GateMonitor, type MissingGate, type MonitoredState } from "./gate-monit
 
 // Moves with disks.
 export { DiskFiles } from "./disk-moves/disk-files.ts";
-export { imageNameOf, localFilesOf, withMovedFiles } from "./disk-moves/moved-definitions.ts";
+export { imageNameOf, localFilesOf, nfsMarksOf, withMovedFiles } from "./disk-moves/moved-definitions.ts";

@@ -190,7 +190,7 @@ export type FaultKind =
   /** An assertion: the cluster has stored every edit of a tool so far. */
   | { kind: "expect-edits-stored" }
   /** The operator live-migrates a VM. */
-  | { kind: "vm-move"; vm: string; to: NodeRef; cancelAfterUs?: number; withDisks?: true }
+  | { kind: "vm-move"; vm: string; to: NodeRef; cancelAfterUs?: number; withDisks?: true | "nfs" }
   /** The operator runs `vm restart`, which repeats its order after each of these times. */
   | { kind: "vm-restart"; vm: string; repeatsAfterUs: number[] }
   /**

@@ -27,6 +27,9 @@ const SourceMediumSchema = z.object({
   sha256: z.string(),
 });
 
+/** How the target's exports are mounted, as a definition's `<metadata>` has it. */
+export const NfsMarksSchema = z.array(z.record(z.string(), z.string()));
+
 export const DiskMoveSchema = z.object({
   images: z
     .array(SourceImageSchema.extend({ to: AbsolutePathSchema, bypassesCache: z.literal(true).optional() }))
@@ -37,11 +40,15 @@ export const DiskMoveSchema = z.object({
   definition: z.object({ from: z.string(), to: z.string() }),
   /** The record's `storages` for the new definition. */
   storages: z.array(z.string()),
+  /** The disks go onto NFS, so the VM's storage becomes shared. `gated` is the record's for the new definition. */
+  nfs: z.object({ marks: NfsMarksSchema, gated: z.boolean() }).optional(),
   /** The VM is stopped. Its instances on both hosts are holds, and Quorate copies the images instead of libvirt. */
   isStopped: z.literal(true).optional(),
 });
 export type DiskMove = z.infer<typeof DiskMoveSchema>;
-export type MovedFiles = Pick<DiskMove, "images" | "media">;
+export type MovedFiles = Pick<DiskMove, "images" | "media"> & {
+  nfs?: { marks: z.infer<typeof NfsMarksSchema> } | undefined;
+};
 
 /** The id of the hold under which a stopped VM is moved. It is never a record's `hold`, so it ends with the move. */
 export const MOVE_HOLD = "00000000-0000-0000-0000-000000000000";
@@ -80,7 +87,8 @@ export const TargetPlaceSchema = z.object({
   fileSystem: z
     .object({
       device: z.string(),
-      kind: z.enum(["local", "shared", "memory"]),
+      kind: z.enum(["local", "nfs", "shared", "memory"]),
+      isWritable: z.boolean(),
       freeBytes: bytes,
       totalBytes: bytes,
     })

@@ -87,7 +87,7 @@ export function withArrivedDisks({ state }: VmContext, record: VmRecord): VmReco
   if (disks?.to !== state.config.node || to == null) return record;
   const earlier = (record.disksLeft ?? []).filter(({ node }) => node !== disks.from);
   const { soleHost: _theSource, ...rest } = record;
-  const { definition, storages, isStopped } = disks.move;
+  const { definition, storages, nfs, isStopped } = disks.move;
   // The instance that has arrived has no guest, and the VM has no memory on this host that it could claim.
   const held = isStopped && {
     started: { definition: definition.to, gated: record.gated, hold: MOVE_HOLD },
@@ -96,7 +96,11 @@ export function withArrivedDisks({ state }: VmContext, record: VmRecord): VmReco
   const moved = { ...rest, ...held, disksLeft: [...earlier, { node: disks.from, to }] };
   // A definition that was stored at the last moment follows the running VM's disks, like any other.
   if (record.definition !== definition.from) return moved;
-  return { ...moved, definition: definition.to, storages };
+  const switched = { ...moved, definition: definition.to, storages };
+  if (nfs === undefined) return switched;
+  // The instance may have a device that no gate holds. Only this host's comparison shows that it has none.
+  const released = { ...record.released, to, wasUngated: true as const };
+  return { ...switched, storage: "shared", gated: nfs.gated, released };
 }
 
 /** Returns why the source must not begin a migration with these disks, or go on with it. */
@@ -135,8 +139,9 @@ export function planDiskCleanUp(context: VmContext, facts: VmFacts): void {
   }
   const { disks, to } = saved?.released ?? {};
   if (disks === undefined || facts.record?.released?.disks === undefined || instance !== null) return;
+  const { images, isStopped } = disks.move;
   if (order?.kind === "destroy" && samePlacement(order.disksLeftTo, to))
-    orderStep(context, filesKey(vm), { kind: "delete-images", vm, images: disks.move.images });
+    orderStep(context, filesKey(vm), { kind: "delete-images", vm, images, ...(isStopped && { isStopped }) });
 }
 
 export function takeCleanUp(

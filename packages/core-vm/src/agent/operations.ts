@@ -108,7 +108,7 @@ export type VmStep =
   /** Ends a move with disks on its target. Unless they are kept, it deletes those of the files that the move has created. */
   | ({ kind: "settle-arrival" } & DiskArrival)
   /** Deletes the top images that the VM has left here, unless other files have taken their place. */
-  | { kind: "delete-images"; vm: VmId; images: DiskMove["images"] }
+  | ({ kind: "delete-images"; vm: VmId } & Pick<DiskMove, "images" | "isStopped">)
   /**
    * On success the target is complete, and the source can never run or write again, although its process may still be
    * exiting. On failure the source keeps running.

@@ -32,7 +32,8 @@ const MIB = 2 ** 20;
 const RESERVE = { part: 0.05, mostBytes: 1024 * MIB };
 
 const NOT_LOCAL = {
-  shared: "on shared storage there, and disks can only be moved to a host's own",
+  nfs: "on NFS there, where only a move that names that directory puts disks",
+  shared: "on shared storage there, and disks can only be moved to a host's own or to NFS",
   memory: "in the memory of that host, and would lose the disks at a reboot",
 };
 
@@ -137,8 +138,12 @@ export function planDiskMove(
   source: SourceFiles,
   places: readonly TargetPlace[],
   request: DiskMoveRequest,
-): { files: MovedFiles; effects: string[] } {
+): { files: Omit<MovedFiles, "nfs">; effects: string[]; isOntoNfs: boolean } {
   const { vm, from, to, directory, bypassesCache } = request;
+  const [firstImage] = places;
+  // A move for `vm replicate` must keep the disks local.
+  const isOntoNfs =
+    directory !== undefined && bypassesCache !== true && firstImage?.fileSystem?.kind === "nfs";
   const images = source.images.map((image) => ({
     ...image,
     to: pathIn(directory, image.from),
@@ -146,15 +151,16 @@ export function planDiskMove(
   }));
   const media = source.media.map((medium) => {
     const path = pathIn(directory, medium.from);
-    const same = places.find(
-      (each) => [medium.from, path].includes(each.path) && each.sha256 === medium.sha256,
-    );
+    // After a failover the VM would lack a medium on the target's own disk.
+    const usable = isOntoNfs ? [path] : [medium.from, path];
+    const same = places.find((each) => usable.includes(each.path) && each.sha256 === medium.sha256);
     return { ...medium, to: same?.path ?? path, isCopied: same === undefined };
   });
   const copied = media.filter(({ isCopied }) => isCopied);
   refuseUnfitPlaces(
     [...images, ...copied.map((medium) => ({ ...medium, usedBytes: medium.sizeBytes }))],
     places,
+    isOntoNfs ? "nfs" : "local",
     request,
   );
   const effects = [
@@ -171,7 +177,27 @@ export function planDiskMove(
         : `The medium in ${target} is on node ${to} already, as ${path}.`,
     ),
   ];
-  return { files: { images, media }, effects };
+  return { files: { images, media }, effects, isOntoNfs };
+}
+
+/** Says whether the VM fails over once its disks are on NFS. Throws QuorateError if that export cannot be fenced. */
+export function outcomeOnNfs(
+  request: DiskMoveRequest,
+  found: {
+    isFenced: boolean;
+    warnings: readonly string[];
+    obstacles: readonly string[];
+    hasHostNetworks: boolean;
+  },
+): string {
+  const { vm, directory } = request;
+  const [[warning = `${directory} cannot be fenced there`], [obstacle]] = [found.warnings, found.obstacles];
+  if (!found.isFenced) throw refusal(request, warning, "Correct that, or name a local directory.");
+  const then = `${vm} is then on shared storage`;
+  if (obstacle !== undefined) return `${then}, but its lease does not fence it: ${obstacle}.`;
+  if (found.hasHostNetworks)
+    return `${then}, but its network differs from host to host. See: quorate vm show ${quotedForShell(vm)}`;
+  return `${then}, and can fail over to the hosts that mount it.`;
 }
 
 /** The target becomes the only host that can start the VM, so it must also have what only a start needs. Throws QuorateError. */
@@ -182,6 +208,7 @@ export function refuseLackingTarget([lack]: readonly UnmetRequirement[], request
 function refuseUnfitPlaces(
   files: readonly { to: string; usedBytes: number }[],
   places: readonly TargetPlace[],
+  kind: "local" | "nfs",
   request: DiskMoveRequest,
 ): void {
   const elsewhere = `quorate vm move ${quotedForShell(request.vm)} ${request.to} --with-disks DIRECTORY`;
@@ -201,11 +228,17 @@ function refuseUnfitPlaces(
         `that host has no directory ${directory}`,
         `Create it there: mkdir -p ${quotedForShell(directory)}`,
       );
-    if (fileSystem.kind !== "local")
+    if (fileSystem.kind !== "local" && fileSystem.kind !== kind)
       throw refusal(
         request,
         `${directory} is ${NOT_LOCAL[fileSystem.kind]}`,
-        `Name a local directory: ${elsewhere}`,
+        `Name a directory: ${elsewhere}`,
+      );
+    if (!fileSystem.isWritable)
+      throw refusal(
+        request,
+        `that host may not create files in ${directory}`,
+        "Mount it for writing. If it is exported with root_squash, give it the mode 1777 on the server.",
       );
     if (exists)
       throw refusal(

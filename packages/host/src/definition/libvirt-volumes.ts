@@ -70,6 +70,12 @@ export function resolveVolume(layer: Element, source: Element, poolXml: string):
   return true;
 }
 
+/** Returns null unless the pool's volumes are files on its host's own disks. */
+export function localDirectoryOf(poolXml: string): string | null {
+  const pool = parseLibvirtXml(poolXml);
+  return ["dir", "fs"].includes(attribute(pool, "type")) ? textAt(pool, "target", "path") : null;
+}
+
 /** Resolves a volume of any other pool by the path that libvirt reports, provided that it is a block device. */
 export function resolveVolumeByPath(layer: Element, source: Element, poolXml: string, path: string): void {
   if (!path.startsWith("/dev/")) return;

@@ -14,6 +14,7 @@ import {
 import { z } from "zod";
 import { parseDomain, textOf } from "../definition/parse-domain.ts";
 import { type HeaderChain, ImageFiles } from "../storage/image-files.ts";
+import { mountOf, parseMounts } from "../storage/nfs/mount-table.ts";
 import { vmNumber, vmUser } from "../definition/vm-number.ts";
 import { isBelow } from "../definition/read-disks.ts";
 import type { HostContext } from "../tools/host-context.ts";
@@ -33,10 +34,11 @@ const FILE_ID = "%i-%W";
 /** A copy has no time limit, because the core cancels one that stalls. Its tools end with this process. */
 const COPY_OPTIONS = { ...OPTIONS, timeoutMs: 2 ** 31 - 1 };
 const WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"];
-const SHARED_TYPES = /^(nfs|cifs|smb|ceph|gfs|ocfs|lustre|gpfs)/;
+const SHARED_TYPES = /^(nfs|cifs|smb|ceph|gfs|ocfs|lustre|gpfs|autofs)/;
 
 /** `ln` replaces no file. The marker stays as a second name, and proves which file the move has created. */
 const PUBLISH = 'chown -- "$3" "$1"; sync -- "$1" "${1%/*}/"; ln -T -- "$1" "$2"; sync -- "${1%/*}/"';
+const CHECKSUM = 'sha256sum <"$1"';
 const DISCARD = 'if [ "$1" -ef "$2" ]; then rm -- "$2"; sync -- "${1%/*}/"; fi';
 const DELETE = `if [ "$(stat -c ${FILE_ID} -- "$1" 2>/dev/null)" = "$2" ]; then rm -- "$1"; sync -- "\${1%/*}/"; fi`;
 
@@ -142,10 +144,10 @@ export class DiskFiles {
     const [device] = (await stat("-c", "%d", "--", directory)) ?? [];
     const [block, total, free, type = ""] = (await stat("-f", "-c", "%S %b %a %T", "--", directory)) ?? [];
     if (device === undefined || block === undefined) return { ...file, fileSystem: null };
-    const isShared = SHARED_TYPES.test(type) || isBelow(sharedMounts, path);
-    const kind = isShared ? "shared" : ["tmpfs", "ramfs"].includes(type) ? "memory" : "local";
+    const kind = kindOfFileSystem(type, isBelow(sharedMounts, path));
+    const isWritable = (await runTool(this.#files, ["test", "-w", directory], OPTIONS)).exitCode === 0;
     const [freeBytes, totalBytes] = [Number(free) * Number(block), Number(total) * Number(block)];
-    return { ...file, fileSystem: { device, kind, freeBytes, totalBytes } };
+    return { ...file, fileSystem: { device, kind, isWritable, freeBytes, totalBytes } };
   }
 
   /** Creates the empty images, durably, and the media under their hidden names. Throws QuorateError if an image's path is taken. */
@@ -155,13 +157,14 @@ export class DiskFiles {
       const options =
         format === "qcow2" && clusterBytes !== undefined ? `-o cluster_size=${clusterBytes}` : "";
       const script = `umask 077; : >"$1"; qemu-img create -q -f ${format} ${options} "$1" ${sizeBytes}; ${PUBLISH}`;
-      await this.#shell(script, markerOf(placement, paths, to), to, String(user));
+      await this.#shellAt(markerOf(placement, paths, to), user, script, to, String(user));
     }
     // NBD counts in sectors.
     for (const { to, sizeBytes } of files.media.filter(({ isCopied }) => isCopied))
-      await this.#shell(
-        `umask 077; : >"$1"; truncate -s ${Math.ceil(sizeBytes / 512) * 512} -- "$1"`,
+      await this.#shellAt(
         markerOf(placement, paths, to),
+        user,
+        `umask 077; : >"$1"; truncate -s ${Math.ceil(sizeBytes / 512) * 512} -- "$1"`,
       );
   }
 
@@ -170,12 +173,17 @@ export class DiskFiles {
     placement: PlacementName,
     files: MovedFiles,
     path: string,
+    user: number,
     { address, port, signal }: NbdEnd,
   ): Promise<void> {
     const format = files.images.find(({ to }) => to === path)?.format ?? "raw";
     const marker = markerOf(placement, createdPaths(files), path);
     const command = ["qemu-nbd", "--persistent", "-f", format, "-b", address, "-p", String(port), marker];
-    await runToolOrThrow(this.#files, [...WITH_PARENT, ...command], { ...COPY_OPTIONS, signal });
+    const asCreator = await this.#asCreatorOf(marker, user);
+    await runToolOrThrow(this.#files, [...asCreator, ...WITH_PARENT, ...command], {
+      ...COPY_OPTIONS,
+      signal,
+    });
   }
 
   /** Copies the data of an image and its backing files into an empty file of `serve`, durably. It makes two connections. */
@@ -204,14 +212,14 @@ export class DiskFiles {
     const medium = files.media.find(({ to }) => to === path);
     if (medium === undefined) return;
     const marker = markerOf(placement, createdPaths(files), path);
-    await this.#run(["truncate", "-c", "-s", String(medium.sizeBytes), "--", marker]);
-    if ((await this.#checksum(marker)) !== medium.sha256)
+    const sum = await this.#shellAt(marker, user, `truncate -c -s ${medium.sizeBytes} -- "$1"; ${CHECKSUM}`);
+    if (!sum.startsWith(medium.sha256))
       throw new QuorateError(
         "MIGRATION_REFUSED",
         `The medium in ${medium.target} was changed meanwhile.`,
         "Try again.",
       );
-    await this.#shell(PUBLISH, marker, path, String(user));
+    await this.#shellAt(marker, user, PUBLISH, path, String(user));
   }
 
   /** Returns a text that changes when one of the files is written or replaced. */
@@ -231,8 +239,11 @@ export class DiskFiles {
   }
 
   async settle({ placement, paths, isKept }: Omit<DiskArrival, "vm">): Promise<void> {
-    for (const path of paths)
-      await this.#shell(`${isKept ? ":" : DISCARD}; rm -f -- "$1"`, markerOf(placement, paths, path), path);
+    for (const path of paths) {
+      const marker = markerOf(placement, paths, path);
+      const owner = Number(await this.#shell('stat -c %u -- "$1" || :', marker));
+      await this.#shellAt(marker, owner, `${isKept ? ":" : DISCARD}; rm -f -- "$1"`, path);
+    }
     await this.#nft(`add table ${tableOf(placement)}\ndelete table ${tableOf(placement)}`);
   }
 
@@ -243,16 +254,53 @@ export class DiskFiles {
     return (await this.#shell(script, file, ...paths)) || null;
   }
 
+  /** Returns a qcow2 file that has the image among its backing files. Shared directories are left out, because they may hang. */
+  async findOverlay(
+    image: string,
+    directories: Iterable<string>,
+    { except, onlyNewer }: { except: readonly string[]; onlyNewer: boolean },
+  ): Promise<string | null> {
+    const files = new ImageFiles(this.#context, 0);
+    const skipped = new Set([image, ...except]);
+    const mounts = parseMounts(await this.#run(["cat", "/proc/self/mountinfo"]));
+    const isLocal = (directory: string) => !SHARED_TYPES.test(mountOf(mounts, directory)?.type ?? "");
+    for (const directory of [...directories].filter(isLocal))
+      for (const path of await files.filesIn(directory, onlyNewer ? image : undefined)) {
+        const { paths } = skipped.has(path)
+          ? { paths: [] }
+          : await files.chainBelow({ path, format: "qcow2" });
+        if (paths.length > 0 && (await this.findSame(image, paths)) !== null) return path;
+      }
+    return null;
+  }
+
   async deleteImages(images: readonly { from: string; fileId: string }[]): Promise<void> {
     for (const { from, fileId } of images) await this.#shell(DELETE, from, fileId);
   }
 
   async #checksum(path: string): Promise<string> {
-    return (await this.#shell('sha256sum <"$1"', path)).slice(0, 64);
+    return (await this.#shell(CHECKSUM, path)).slice(0, 64);
   }
 
   async #nft(input: string): Promise<void> {
     await runToolOrThrow(this.#context, ["nft", "-f", "-"], { input: `${input}\n`, isLowPriority: true });
+  }
+
+  /** The VM's user creates its files wherever it may, because root cannot give them away on an export with `root_squash`. */
+  async #asCreatorOf(marker: string, user: number): Promise<string[]> {
+    const asUser = ["setpriv", `--reuid=${user}`, `--regid=${user}`, "--clear-groups"];
+    const { exitCode } = await runTool(
+      this.#files,
+      [...asUser, "test", "-w", posix.dirname(marker)],
+      OPTIONS,
+    );
+    return exitCode === 0 ? asUser : [];
+  }
+
+  /** Runs a script as the creator of the marker, which is its first argument. */
+  async #shellAt(marker: string, user: number, script: string, ...values: string[]): Promise<string> {
+    const asCreator = await this.#asCreatorOf(marker, user);
+    return await this.#run([...asCreator, "sh", "-ec", script, "sh", marker, ...values]);
   }
 
   #shell(script: string, ...values: string[]): Promise<string> {
@@ -262,6 +310,12 @@ export class DiskFiles {
   #run(command: readonly string[]): Promise<string> {
     return runToolOrThrow(this.#files, command, OPTIONS);
   }
+}
+
+function kindOfFileSystem(type: string, isSharedMount: boolean) {
+  if (type === "nfs") return "nfs";
+  if (isSharedMount || SHARED_TYPES.test(type)) return "shared";
+  return ["tmpfs", "ramfs"].includes(type) ? "memory" : "local";
 }
 
 /** qemu-img runs as root, and would connect to any server, or take a header that a guest has written into a raw file. */

@@ -4,13 +4,17 @@ import type { Element } from "@xmldom/xmldom";
 import { child, children, type DiskLayer, layersOf, pathOf, targetOf } from "../definition/disk-layers.ts";
 import { mediumOf } from "../definition/host-differences.ts";
 import { applyResolvedVolumes } from "../definition/libvirt-volumes.ts";
-import { domainText, parseDomain } from "../definition/parse-domain.ts";
+import { domainText, parseDomain, textOf } from "../definition/parse-domain.ts";
 import { isBelow, isHostLocalDisk, readAnyDisks } from "../definition/read-disks.ts";
+import { vmNumber } from "../definition/vm-number.ts";
 import { attribute, devicesOf } from "../definition/xml-elements.ts";
 import type { VmDisk } from "../hypervisor/hypervisor.ts";
 import type { ImageFile } from "../storage/image-files.ts";
 import { restoreDisks, storageOf, withMarksOf } from "../storage/kinds.ts";
+import { marksOf, setMarks } from "../storage/marks.ts";
+import { nfs } from "../storage/nfs/nfs.ts";
 import { bypassPageCache } from "../storage/page-cache.ts";
+import type { StorageMark } from "../storage/storage-kind.ts";
 
 export type Obstacle = SourceFiles["obstacles"][number];
 
@@ -151,8 +155,12 @@ function obstacleOf(vm: string, disk: VmDisk, type: string): Obstacle | null {
 }
 
 /** Returns a definition or a running VM's XML with the target's files. Its images have no backing files there. */
-export function withMovedFiles(xml: string, { images, media }: MovedFiles): string {
-  return domainText(moveFiles(xml, { images, media }));
+export function withMovedFiles(xml: string, files: MovedFiles): string {
+  return domainText(moveFiles(xml, files));
+}
+
+export function nfsMarksOf(xml: string): StorageMark[] {
+  return marksOf(parseDomain(xml, "the definition"), nfs.name);
 }
 
 /** Like `withMovedFiles`, for the process on the target. That must obey the flush which makes its copy durable. */
@@ -165,11 +173,13 @@ export function withMovedProcess(xml: string, files: MovedFiles): string {
     else if (image !== undefined && attribute(driver, "cache") === "unsafe")
       driver?.setAttribute("cache", "writeback");
   }
+  if (files.nfs !== undefined) nfs.rewrite?.(domain, files.nfs.marks, vmNumber(textOf(domain, "uuid") ?? ""));
   return domainText(domain);
 }
 
-function moveFiles(xml: string, { images, media }: MovedFiles): Element {
+function moveFiles(xml: string, { images, media, nfs: exports }: MovedFiles): Element {
   const domain = parseDomain(xml, "the definition");
+  if (exports !== undefined) setMarks(domain, nfs.name, exports.marks);
   for (const disk of devicesOf(domain, "disk")) {
     const source = child(disk, "source");
     if (source === null) continue;

@@ -1,3 +1,4 @@
+import { localDirectoryOf } from "../definition/libvirt-volumes.ts";
 import type { Requirement, Verdict } from "../offers/types.ts";
 import type { FileSpace } from "../storage/space-probe.ts";
 import type { HostResources } from "./host-resources.ts";
@@ -24,6 +25,10 @@ export class FakeResources implements HostResources {
 
   async pool(name: string): Promise<string | null> {
     return this.pools.get(name) ?? null;
+  }
+
+  async poolDirectories(): Promise<string[]> {
+    return [...this.pools.values()].flatMap((xml) => localDirectoryOf(xml) ?? []);
   }
 
   async volumePath(): Promise<string | null> {

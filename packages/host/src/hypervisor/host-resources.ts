@@ -35,6 +35,8 @@ export interface HostResources extends LibvirtObjects {
    * `<cpu>` element, only those of that CPU. Null if libvirt lists none. Throws QuorateError.
    */
   guestFlags(cpu?: string): Promise<string | null>;
+  /** The directories of the pools on this host's own file systems, active or not. Throws QuorateError HYPERVISOR_DOWN. */
+  poolDirectories(): Promise<string[]>;
   /** The domains that a running Pacemaker manages. */
   pacemakerVms(): Promise<string[]>;
   /** Returns a directory that libvirt needs for a start and whose file system is full, or null. Throws QuorateError. */

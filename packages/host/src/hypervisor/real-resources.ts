@@ -1,6 +1,7 @@
 import { stat } from "node:fs/promises";
 import { QuorateError } from "@quorate/contracts";
 import { coalesced } from "@quorate/contracts/jobs";
+import { localDirectoryOf } from "../definition/libvirt-volumes.ts";
 import { pacemakerVms } from "../offers/pacemaker.ts";
 import { definitionChecker } from "../offers/definition-check.ts";
 import { readBlockDrivers } from "../offers/block-drivers.ts";
@@ -71,6 +72,11 @@ export function createRealResources(context: HostContext, options: VirshOptions)
     testStart: () => testStart(context, options),
     network: (name) => find("net-dumpxml", "--network", name),
     pool: (name) => find("pool-dumpxml", "--pool", name),
+    async poolDirectories() {
+      const uuids = (await find("pool-list", "--all", "--uuid"))?.match(/\S+/g) ?? [];
+      const pools = await Array.fromAsync(uuids, (uuid) => resources.pool(uuid));
+      return pools.flatMap((xml) => (xml === null ? [] : (localDirectoryOf(xml) ?? [])));
+    },
     volumePath: async (pool, volume) =>
       (await find("vol-path", "--pool", pool, "--vol", volume))?.trim() ?? null,
   };

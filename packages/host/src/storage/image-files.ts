@@ -62,8 +62,9 @@ export class ImageFiles {
     );
   }
 
-  async filesIn(directory: string): Promise<string[]> {
-    const { output } = await this.#run(["find", "-H", directory, "-maxdepth", "1", "-type", "f", "-print0"]);
+  async filesIn(directory: string, newerThan?: string): Promise<string[]> {
+    const tests = ["-type", "f", ...(newerThan === undefined ? [] : ["-newer", newerThan])];
+    const { output } = await this.#run(["find", "-H", directory, "-maxdepth", "1", ...tests, "-print0"]);
     return output.split("\0").filter((path) => path !== "");
   }
 

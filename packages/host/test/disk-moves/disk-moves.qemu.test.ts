@@ -55,7 +55,7 @@ describe("a move with disks", { timeout: 240_000 }, () => {
   async function copy(files: MovedFiles, name: string, path: string): Promise<void> {
     const ended = new AbortController();
     const server = { address: AWAY, port: 49_201, signal: ended.signal };
-    const served = new DiskFiles(away.context).serve(PLACEMENT, files, path, server).catch(() => null);
+    const served = new DiskFiles(away.context).serve(PLACEMENT, files, path, 0, server).catch(() => null);
     try {
       await until("the server", async () => (await on(away, "ss -Hltn sport 49201")) !== "", {
         timeoutMs: 60_000,

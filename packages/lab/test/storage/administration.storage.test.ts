@@ -12,11 +12,39 @@ import { WriterVm } from "../../src/emulated/writer-vm.ts";
 import { ROOT } from "../stand-in-plan.ts";
 
 const IMAGES = "/var/lib/libvirt/images";
+const SQUASHED = "/srv/squashed";
+
+const cdrom = (name: string) =>
+  `<disk type='file' device='cdrom'><source file='${IMAGES}/${name}.iso'/><target dev='hda'/></disk>`;
 
 let bed: StorageBed;
 let nfsSetUp: Promise<void> | undefined;
 
 const setUpNfs = () => (nfsSetUp ??= NFS.setUp(bed));
+
+let squashedSetUp: Promise<void> | undefined;
+
+async function exportWithRootSquash(): Promise<void> {
+  const adapt = (text: string) =>
+    text.replaceAll("/srv/vms", SQUASHED).replace("no_root_squash", "root_squash");
+  await follow(bed, "nfs-server", (text) => adapt(text).replace("vms.exports", "squashed.exports"));
+  await bed.server.run(`chmod 1777 ${SQUASHED}`);
+  await follow(bed, "nfs-hosts", adapt);
+}
+
+/** Returns a VM that is to move onto NFS, and its definition. Its disk and a medium are on the first host. */
+async function installForNfs(name: string): Promise<{ vm: WriterVm; definition: string }> {
+  await (squashedSetUp ??= exportWithRootSquash());
+  const [path, local] = [`${SQUASHED}/${name}.raw`, `${IMAGES}/${name}.raw`];
+  await bed.server.run(`truncate -s ${WRITER_DISK_BYTES} ${path}`);
+  const disk = { type: "file", source: `<source file='${local}'/>` } as const;
+  const vm = new WriterVm(bed, { ...NFS, name, disk, image: { path, offset: 0 } }, { hasAppArmor: true });
+  const definition = await vm.install(bed.hosts[0]);
+  await bed.hosts[0].run(`cp --sparse=always ${path} ${local}; head -c 64K /dev/urandom > ${IMAGES}/${name}.iso
+sed -i "s|</devices>|${cdrom(name)}&|" ${definition}`);
+  await bed.server.run(`rm ${path}`);
+  return { vm, definition };
+}
 
 /** Types a page's steps from the VM's definition to its failover, which brings web1 from node 4 to node 2. */
 async function expectPageToWork(kind: string, fencing: string): Promise<void> {
@@ -49,8 +77,7 @@ describe.runIf(process.arch === "x64")("on hosts with their own kernel", () => {
   it("one command takes a running VM on a cloud image to a failover without a lost write", async () => {
     const [first, second] = bed.hosts;
     const vm = new WriterVm(bed, CLOUD_IMAGE, { hasAppArmor: false });
-    const medium = `<disk type='file' device='cdrom'><source file='${IMAGES}/seed.iso'/><target dev='hda'/></disk>`;
-    await first.run(`sed -i "s|'raw' cache='none'|'qcow2'|; s|</devices>|${medium}&|" ${await vm.install(first)}
+    await first.run(`sed -i "s|'raw' cache='none'|'qcow2'|; s|</devices>|${cdrom("seed")}&|" ${await vm.install(first)}
 head -c 64K /dev/urandom > ${IMAGES}/seed.iso
 qemu-img create -f qcow2 -F raw -b ${CLOUD_IMAGE.backingFile} ${IMAGES}/${vm.name}.qcow2
 virsh define /root/${vm.name}.xml; virsh start ${vm.name}`);
@@ -84,6 +111,34 @@ virsh define /root/${vm.name}.xml; virsh start ${vm.name}`);
     await first.run(`quorate vm adopt ${vm.name} --yes`);
     expect((await vm.untilWrites(second, 0)).run).toBe(before.run);
     expect((await failOver(bed, [vm], HANG, print)).vms).toMatchObject([{ lost: [], late: [] }]);
+    await vm.forget();
+  });
+
+  it("a running VM moves with its disk onto NFS, and fails over from then on", async () => {
+    const [first, second] = bed.hosts;
+    const { vm, definition } = await installForNfs("moved");
+    await first.run(`quorate vm define ${definition} --node ${first.id}`);
+    await vm.untilWrites(first, 0);
+    expect(await first.run(`quorate vm move ${vm.name} ${second.id} --with-disks ${SQUASHED}`)).toContain(
+      "runs on",
+    );
+    expect(await vm.untilWrites(second, Date.now())).toMatchObject({ run: 1 });
+    await first.run(`until quorate vm list | grep -q '^${vm.name} .* yes$'; do sleep 1; done
+while test -e ${IMAGES}/moved.raw; do sleep 1; done`);
+    expect((await failOver(bed, [vm], HANG, print)).vms).toMatchObject([{ lost: [], late: [] }]);
+    expect(await first.run(`virsh domblklist ${vm.name}`)).toContain(`${SQUASHED}/moved.iso`);
+    expect(await bed.server.run(`ls -A ${SQUASHED}`)).not.toContain(".quorate");
+    await vm.forget();
+  });
+
+  it("a stopped VM moves with its disk onto NFS, and then starts on any host", async () => {
+    const [first, second] = bed.hosts;
+    const { vm, definition } = await installForNfs("stopped");
+    await first.run(`quorate vm define ${definition} --stopped --node ${first.id}
+quorate vm move ${vm.name} ${second.id} --with-disks ${SQUASHED}
+while test -e ${IMAGES}/stopped.raw; do sleep 1; done
+quorate vm policy ${vm.name} --hosts ${first.id}; quorate vm start ${vm.name}`);
+    expect(await vm.untilWrites(first, 0)).toMatchObject({ run: 1 });
     await vm.forget();
   });
 

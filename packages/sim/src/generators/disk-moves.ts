@@ -16,9 +16,12 @@ const TARGET_STEPS = ["receive-instance", "save-records", "resume-instance", "se
 
 type Roles = { source: NodeId; target: NodeId; during: () => number };
 
-function diskMoveCase(name: string, about: string, play: (round: Round, roles: Roles) => void): Generator {
-  const move = (round: Round, at: number, to: NodeId) =>
-    round.at(at, { kind: "vm-move", vm: VM, to, withDisks: true });
+function diskMoveCase(
+  name: string,
+  about: string,
+  play: (round: Round, roles: Roles) => void,
+  withDisks: true | "nfs" = true,
+): Generator {
   return inRounds({
     name: `disk-move-${name}`,
     about,
@@ -28,8 +31,8 @@ function diskMoveCase(name: string, about: string, play: (round: Round, roles: R
     play(round) {
       round.assignRoles();
       const [source = 1, target = 2] = round.shuffled();
-      move(round, 0.7, source);
-      move(round, AT, target);
+      round.at(0.7, { kind: "vm-move", vm: VM, to: source, withDisks: true });
+      round.at(AT, { kind: "vm-move", vm: VM, to: target, withDisks });
       play(round, { source, target, during: () => AT + round.between(0, round.toTokens(MOVE_US)) });
     },
   });
@@ -136,6 +139,34 @@ export const diskMoves: readonly Generator[] = [
       if (round.random.chance(0.5))
         round.crash(at + round.between(0, 3), round.random.pick([source, round.master]), "all", 0.5);
     },
+  ),
+  diskMoveCase(
+    "nfs",
+    "The target of a move onto NFS is cut off or loses its power, and the VM may fail over. It may be stopped for the move.",
+    (round, { source, target, during }) => {
+      const at = during() + round.random.pick([0, 0, 1]);
+      if (round.random.chance(0.25)) {
+        round.at(AT - 1.5, { kind: "vm-command", vm: VM, command: "stop", via: source });
+        for (const via of round.ids) round.at(AT + 5, { kind: "vm-command", vm: VM, command: "start", via });
+      }
+      round.oneOf(
+        () => round.isolate(at, target, 9),
+        () => {
+          const point = { effect: "delete-images", side: "before", skip: 0 } as const;
+          round.trap(AT, source, "actuator", point, "crash", 2.5);
+          round.powerCut(AT + round.toTokens(MOVE_US), target, 8);
+          round.at(AT + 6, { kind: "confirm-off", node: target });
+        },
+        () => {
+          round.cut(at, target, "out", "all", 9);
+          round.powerCut(at + round.random.pick([0, 1]), target, 8);
+          for (const after of [4, 6]) round.at(at + after, { kind: "confirm-off", node: target });
+        },
+      );
+      if (round.random.chance(0.5))
+        round.crash(at + round.between(-1, 3), round.random.pick([source, round.master]), "all", 0.5);
+    },
+    "nfs",
   ),
   diskMoveCase(
     "faults",

@@ -32,6 +32,16 @@ export const DISK_MOVE_GUARDS = guards({
     edits: edit(HOST, "return !isComplete || ", "return "),
     attempts,
   },
+  "claim-switches-to-nfs": {
+    rule: "The claim of a VM that has moved onto NFS names the files there, so that no failover starts its old images.",
+    edits: edit(HOST, "{ ...switched, storage", "{ ...moved, storage"),
+    attempts: [seedsOf("disk-move-nfs", 20)],
+  },
+  "moved-onto-nfs-is-ungated": {
+    rule: "An instance that has moved onto NFS counts as ungated until its new host has compared it.",
+    edits: edit(HOST, ", wasUngated: true as const", ""),
+    attempts: [seedsOf("disk-move-nfs", 20)],
+  },
   "claim-keeps-the-files": {
     rule: "The write that stores the claim also stores that the files are the VM's disks.",
     edits: edit(`${VM}/agent/instances.ts`, "    keepArrivedDisks(facts, order.placement);\n", ""),

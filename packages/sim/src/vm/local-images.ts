@@ -3,9 +3,13 @@ import type { DiskMove, NodeId, PlacementName, VmRecord } from "@quorate/contrac
 import { samePlacement, type VmStep } from "@quorate/core-vm";
 import type { Violate } from "../options.ts";
 
+/** Whose disk has an image. A move can also put it onto NFS, where every host finds it. */
+type Place = NodeId | "nfs";
+
 export interface LocalImage {
   readonly id: number;
   readonly path: string;
+  readonly place: Place;
   /** Counts the guest's runs that have written to it. It is null until a copy is complete. */
   version: number | null;
   /** The move whose marker the file still has. */
@@ -14,11 +18,11 @@ export interface LocalImage {
 
 /** A disk has the same path on every host, which leaves only the records to tell its copies apart. */
 function pathOf(definition: string): string {
-  return `/${definition.replaceAll(/ (moved|edit)-\S+/g, "")}`;
+  return `/${definition.replaceAll(/ (moved|nfs|edit)-\S+/g, "")}`;
 }
 
 export class LocalImages {
-  private readonly files = new Map<NodeId, Map<string, LocalImage>>();
+  private readonly files = new Map<Place, Map<string, LocalImage>>();
   /** The version of each disk that has all writes. */
   private readonly newest = new Map<string, number>();
   private nextId = 1;
@@ -28,32 +32,40 @@ export class LocalImages {
     this.violate = violate;
   }
 
-  on(node: NodeId): Map<string, LocalImage> {
-    return this.files.getOrInsert(node, new Map());
+  private on(place: Place): Map<string, LocalImage> {
+    return this.files.getOrInsert(place, new Map());
+  }
+
+  /** The image that this move has created on its target. */
+  arriving(node: NodeId, move: DiskMove | undefined): LocalImage | undefined {
+    return move && this.on(move.nfs === undefined ? node : "nfs").get(move.images[0]?.to ?? "");
   }
 
   /** Returns the image from which a VM starts, if it has a local disk. A new disk is where it is first used. */
-  open(node: NodeId, { definition, storage, snapshot }: VmRecord): LocalImage | undefined {
-    if (storage !== "local" || snapshot != null) return undefined;
+  open(node: NodeId, record: VmRecord): LocalImage | undefined {
+    const { definition, storage, snapshot } = record;
     const path = pathOf(definition);
+    if ((storage !== "local" && !this.on("nfs").has(path)) || snapshot != null) return undefined;
     if (!this.newest.has(path)) {
       this.newest.set(path, 0);
-      this.on(node).set(path, { id: this.nextId++, path, version: 0 });
+      this.on(node).set(path, { id: this.nextId++, path, place: node, version: 0 });
     }
-    const image = this.on(node).get(path) ?? { id: 0, path, version: null };
+    const image = this.find(node, record) ?? { id: 0, path, place: node, version: null };
     this.write(node, image);
     return image;
   }
 
+  /** A definition that was stored at the end of a move onto NFS follows the disk there. */
   find(node: NodeId, { definition }: VmRecord): LocalImage | undefined {
-    return this.on(node).get(pathOf(definition));
+    const path = pathOf(definition);
+    return (definition.includes(" nfs-") ? undefined : this.on(node).get(path)) ?? this.on("nfs").get(path);
   }
 
   /** The guest runs on this image. */
   write(node: NodeId, image: LocalImage | undefined): void {
     if (image === undefined) return;
     const newest = this.newest.get(image.path) ?? 0;
-    if (this.on(node).get(image.path) !== image)
+    if (this.on(image.place).get(image.path) !== image)
       this.violate("INV-12", `node ${node} runs a guest on ${image.path}, which is deleted there`);
     else if (image.version !== newest)
       this.violate(
@@ -65,24 +77,36 @@ export class LocalImages {
   }
 
   /** What the source and the command's plan would say. Returns undefined unless the VM runs on the image of its definition. */
-  planMove(image: LocalImage | undefined, { definition, storages }: VmRecord): DiskMove | undefined {
-    if (image?.path !== pathOf(definition)) return undefined;
+  planMove(
+    image: LocalImage | undefined,
+    { definition, storages }: VmRecord,
+    isOntoNfs: boolean,
+  ): DiskMove | undefined {
+    if (image?.path !== pathOf(definition) || image.place === "nfs") return undefined;
     const { path, id } = image;
     const file = { target: "vda", from: path, to: path, fileId: String(id), format: "qcow2" as const };
-    const digests = { from: definition, to: `${definition} moved-${this.nextId++}` };
-    return { images: [{ ...file, sizeBytes: 1, usedBytes: 1 }], media: [], definition: digests, storages };
+    const digests = { from: definition, to: `${definition} ${isOntoNfs ? "nfs" : "moved"}-${this.nextId++}` };
+    const images = [{ ...file, sizeBytes: 1, usedBytes: 1 }];
+    return {
+      images,
+      media: [],
+      definition: digests,
+      storages,
+      ...(isOntoNfs && { nfs: { marks: [], gated: true } }),
+    };
   }
 
   /** Returns false if a path is taken. */
-  create(node: NodeId, createdFor: PlacementName, { images }: DiskMove): boolean {
-    if (images.some(({ to }) => this.on(node).has(to))) return false;
+  create(node: NodeId, createdFor: PlacementName, { images, nfs }: DiskMove): boolean {
+    const place = nfs === undefined ? node : "nfs";
+    if (images.some(({ to }) => this.on(place).has(to))) return false;
     for (const { to: path } of images)
-      this.on(node).set(path, { id: this.nextId++, path, version: null, createdFor });
+      this.on(place).set(path, { id: this.nextId++, path, place, version: null, createdFor });
     return true;
   }
 
   cleanUp(node: NodeId, step: VmStep & { kind: "settle-arrival" | "delete-images" }): void {
-    for (const image of this.on(node).values()) {
+    for (const image of [...this.on(node).values(), ...this.on("nfs").values()]) {
       if (step.kind === "delete-images") {
         if (step.images.some(({ fileId }) => fileId === String(image.id))) this.delete(node, image);
       } else if (samePlacement(image.createdFor, step.placement)) {
@@ -92,8 +116,8 @@ export class LocalImages {
     }
   }
 
-  private delete(node: NodeId, { path }: LocalImage): void {
-    this.on(node).delete(path);
+  private delete(node: NodeId, { path, place }: LocalImage): void {
+    this.on(place).delete(path);
     if (![...this.files.values()].some((each) => each.get(path)?.version === this.newest.get(path)))
       this.violate("INV-12", `node ${node} deletes the only copy of ${path} that has its last writes`);
   }

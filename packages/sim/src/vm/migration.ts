@@ -31,13 +31,13 @@ export function migrate(
 function copyStopped(
   actuator: LoopProcess,
   hypervisor: Hypervisor,
-  { vm, to, target }: Step,
+  { vm, to, target, disks }: Step,
   answer: (outcome: VmOutcome) => void,
 ): void {
   const { host, incarnation } = actuator;
   const { kernel, world } = hypervisor;
   const source = kernel.instances.get(vm);
-  const { path = "", version = null } = source?.image ?? {};
+  const version = source?.image?.version ?? null;
   const migration = { to, cancelled: false };
   if (source !== undefined) source.migration = migration;
   const later = (minUs: number, maxUs: number, act: () => void) =>
@@ -47,7 +47,7 @@ function copyStopped(
     });
   later(COPY_MIN_US, COPY_MAX_US, () => {
     const other = hypervisor.targetOf(to);
-    const image = world.localImages.on(to).get(path);
+    const image = world.localImages.arriving(to, disks);
     if (migration.cancelled || image === undefined || other?.actuator.awaitsDisks(vm, target) !== true)
       return answer(failed("MIGRATION_FAILED"));
     image.version = version;
@@ -120,7 +120,7 @@ class Migration {
     if (hypervisor.isOnNfs(vm) && !kernel.mounts.has(vm)) return;
     const { disks, target } = this.step;
     if (disks !== undefined && !other.actuator.awaitsDisks(vm, target)) return;
-    const image = disks && source.image && hypervisor.world.localImages.on(to).get(source.image.path);
+    const image = source.image && hypervisor.world.localImages.arriving(to, disks);
     if (disks !== undefined && image === undefined) return;
     kernel.instances.set(vm, { state: "incoming", execution: null, migration: null, image });
     kernel.ends.delete(vm);

@@ -28,12 +28,15 @@ const UNREAD = {
   keptCopiesNotes: [],
 } satisfies Partial<VmStatus>;
 
-export function moveVm(world: World, vm: string, to: NodeId, withDisks = false): void {
+export function moveVm(world: World, vm: string, to: NodeId, withDisks: boolean | "nfs" = false): void {
   onMaster(world, `move ${vm}`, (loop) => {
     const { node, record } = loop.inventory.find(vm) ?? {};
     const stoppedOn = record?.wanted === "stopped" && record.storage === "local" ? node : undefined;
     const facts = { obstacles: [], groupWarnings: [], stoppedOn };
-    if (!planMove(statusOf(loop, vm), facts, { vm, to, withDisks: withDisks ? {} : undefined }).needsOrder)
+    if (
+      !planMove(statusOf(loop, vm), facts, { vm, to, withDisks: withDisks === false ? undefined : {} })
+        .needsOrder
+    )
       return;
     orderMove(world, loop, vm, to, withDisks);
   });

@@ -206,7 +206,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       await deps.diskMoves.settle(step);
       return DONE;
     case "delete-images":
-      await deps.diskMoves.deleteImages(step.vm, step.images);
+      await deps.diskMoves.deleteImages(step.vm, step);
       return DONE;
     case "announce-instance":
       await hypervisor.announce(step.vm);
@@ -353,9 +353,8 @@ async function start(
     if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);
     if (runs !== undefined) await refuseBypassedPorts(runs.parsed, deps.hypervisor);
     if (runs !== undefined) await deps.firmware().expectArrival(runs.xml);
-    await deps.storage.prepareArrival(step.record, step.from);
+    await deps.storage.prepareArrival(step.record, step.from, await createFiles());
     await deps.hypervisor.receive();
-    await createFiles();
     deps.guard().expectArrival(step.vm);
     if (runs !== undefined) await deps.hypervisor.copyBootFiles(step.vm, runs.xml);
     return DONE;

@@ -6,7 +6,13 @@ import { configFor, localDefinitionOf, uuidOf, type VmHost, VmSite } from "./sup
 
 const XML = localDefinitionOf("vm1", 1).replace("<source file", "<driver type='qcow2'/>$&");
 const PATH = "/var/lib/vm/vm1";
-const FILE_SYSTEM = { device: "1", kind: "local", freeBytes: 2 ** 40, totalBytes: 2 ** 40 } as const;
+const FILE_SYSTEM = {
+  device: "1",
+  kind: "local",
+  isWritable: true,
+  freeBytes: 2 ** 40,
+  totalBytes: 2 ** 40,
+} as const;
 
 let site: VmSite;
 let source: VmHost;

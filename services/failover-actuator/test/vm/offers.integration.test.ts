@@ -156,7 +156,13 @@ describe("the bridge of a libvirt network", () => {
     let verdict: Verdict = { has: true, bridge: "br7" };
     const none = async () => null;
     const resources: HostResources = {
-      ...{ network: none, pool: none, volumePath: none, changeStamp: async () => "" },
+      ...{
+        network: none,
+        pool: none,
+        volumePath: none,
+        poolDirectories: async () => [],
+        changeStamp: async () => "",
+      },
       ...{
         fullDirectory: none,
         rejection: none,
@@ -236,6 +242,7 @@ describe("the summary of offers", () => {
         ...{
           network: none,
           pool: none,
+          poolDirectories: async () => [],
           volumePath: none,
           fullDirectory: none,
           rejection: none,

@@ -45,13 +45,14 @@ const domain = (name: string, disks: string, index = 1) =>
 /** The source of a stopped VM. `clone` is the disk of a stopped domain in its libvirt. */
 function source({ disks = disk("top"), clone = "", doubts = {}, snapshots = [] as string[] } = {}) {
   const options = {
-    bus: { nodeId: 4 },
+    node: 4,
     files,
     hypervisor: {
       snapshots: () => [],
       isAbsent: () => false,
       inspect: () => [],
       live: () => [],
+      resources: { poolDirectories: () => [join(directory, "pool")] },
       definitions: () => (clone === "" ? [] : [{ name: "clone", xml: domain("clone", clone, 2) }]),
     },
     definitions: {
@@ -72,7 +73,10 @@ function source({ disks = disk("top"), clone = "", doubts = {}, snapshots = [] a
   };
 }
 
-const ownImages = async () => (await source().survey()).images.map((image) => ({ ...image, to: image.from }));
+async function plannedMove() {
+  const { images } = await source().survey();
+  return { images: images.map((image) => ({ ...image, to: image.from })), isStopped: true as const };
+}
 
 describe("the source of a stopped VM's move", () => {
   it("refuses it while an overlay may have newer data, because its backing file would be deleted", async () => {
@@ -131,18 +135,49 @@ describe("an image that a stopped clone may need", () => {
     ["cannot be read", "echo broken >clone"],
     ["cannot be read", overlay("clone", 'json:{"driver":"null-co"}', "raw")],
   ])("is neither moved nor deleted (%s, %#)", async (why, script) => {
-    const images = await ownImages();
+    const move = await plannedMove();
     await sh(script);
     const { survey, moves } = source({ clone: disk("clone") });
     expect((await survey()).obstacles).toMatchObject([{ why: mentioning("domain clone", why) }]);
-    await expect(moves.deleteImages(VM, images)).rejects.toThrow(mentioning(why));
+    await expect(moves.deleteImages(VM, move)).rejects.toThrow(mentioning(why));
     expect(existsSync(join(directory, "top"))).toBe(true);
   });
 
   it("is deleted beside a raw disk that looks like a clone, and beside a disk that is gone", async () => {
     await sh(overlay("clone", "top"));
     const clone = disk("clone", { format: "raw" }) + disk("gone", { target: "vdb" });
-    await source({ clone }).moves.deleteImages(VM, await ownImages());
+    await source({ clone }).moves.deleteImages(VM, await plannedMove());
+    expect(existsSync(join(directory, "top"))).toBe(false);
+  });
+
+  it.each([
+    ["beside it", "clone", "top"],
+    ["in a pool", "pool/clone", "../top"],
+  ])(
+    "is kept for a clone that no domain names, %s, until that is independent",
+    async (_where, clone, backing) => {
+      const move = await plannedMove();
+      await sh(`mkdir pool; qemu-io -c 'write -P 7 0 4k' top; ${overlay(clone, backing)}`);
+      const { survey, moves } = source();
+      const { obstacles } = await survey();
+      expect(obstacles).toMatchObject([{ why: mentioning(`${directory}/${clone} is backed by`) }]);
+      await expect(moves.deleteImages(VM, move)).rejects.toThrow(mentioning("is backed by"));
+      await sh(obstacles[0]?.hint.replace(/.*: /, "") ?? "");
+      await moves.deleteImages(VM, move);
+      expect(existsSync(join(directory, "top"))).toBe(false);
+      await expect(sh(`qemu-io -c 'read -P 7 0 4k' ${clone}`)).resolves.toBeDefined();
+    },
+  );
+
+  it("is deleted beside an overlay only if a running guest has written to it since", async () => {
+    const { images } = await plannedMove();
+    await sh(`${overlay("backup", "top")}; touch -d '-1 hour' top`);
+    await expect(source().moves.deleteImages(VM, { images })).rejects.toThrow(mentioning("backup"));
+    await sh("touch -d '-2 hours' backup");
+    await expect(source().moves.deleteImages(VM, { images, isStopped: true })).rejects.toThrow(
+      mentioning("backup"),
+    );
+    await source().moves.deleteImages(VM, { images });
     expect(existsSync(join(directory, "top"))).toBe(false);
   });
 
@@ -158,7 +193,7 @@ describe("an image that a stopped clone may need", () => {
     await host.setDesired("clone", "stopped");
     await until("it is stopped", () => host.components.inventory.all()[0]?.record.released?.to === null);
     expect(host.libvirt.persistentDomains.size).toBe(0);
-    await expect(host.components.diskMoves.deleteImages(VM, await ownImages())).rejects.toThrow(
+    await expect(host.components.diskMoves.deleteImages(VM, await plannedMove())).rejects.toThrow(
       mentioning("clone is backed by"),
     );
   });

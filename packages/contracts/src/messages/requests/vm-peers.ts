@@ -1,6 +1,11 @@
 /** The requests with which failover-actuators exchange offers, firmware state and definitions, set up migrations and test storage. */
 import { z } from "zod";
-import { AbsolutePathSchema, SourceFilesSchema, TargetPlaceSchema } from "../../vm/disk-move.ts";
+import {
+  AbsolutePathSchema,
+  NfsMarksSchema,
+  SourceFilesSchema,
+  TargetPlaceSchema,
+} from "../../vm/disk-move.ts";
 import { MigrationRelaySchema } from "../../vm/migration.ts";
 import { NodeIdSchema } from "../../cluster-config.ts";
 import { DEFINITION_LIMIT_BYTES, PlacementNameSchema, VmIdSchema } from "../../vm/record.ts";
@@ -75,6 +80,11 @@ export const VM_PEER_REQUESTS = {
       paths: z.array(z.object({ path: AbsolutePathSchema, mediumBytes: z.int().min(0).optional() })),
     }),
     answer: answer({ places: z.array(TargetPlaceSchema) }),
+  })),
+  /** Finds the NFS exports that this host can fence behind the definition's paths, and says why it cannot fence others. */
+  "machine-target-exports": verb(() => ({
+    request: z.object({ xml: z.string().max(DEFINITION_LIMIT_BYTES) }),
+    answer: answer({ marks: NfsMarksSchema, warnings: z.array(z.string()) }),
   })),
   /** Asks the target of such a move for a relay that leads to an NBD server for one of the files that it has created. */
   "machine-receive-file": verb(() => ({

@@ -2,6 +2,7 @@
 import { createdPaths, type DiskMove, FILE_SURVEY_LIMIT_MS } from "@quorate/contracts";
 import {
   type DiskMoveRequest,
+  outcomeOnNfs,
   pathsToAsk,
   planDiskMove,
   refuseLackingTarget,
@@ -10,7 +11,7 @@ import {
 import { definitionDigest, requirementsOf, withMovedFiles } from "@quorate/host/resources";
 import type { Bus } from "@quorate/runtime";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
-import { type Definitions, storagesOf } from "../inventory/definitions.ts";
+import { type Definitions, relocatabilityOf, storagesOf } from "../inventory/definitions.ts";
 import type { OfferWatch } from "../offers/offer-watch.ts";
 
 const SERVICE = "failover-actuator";
@@ -33,9 +34,14 @@ export async function planDisks(
     refuseUnsavedFirmware(vm, from, firmware.isFailing(firmware.ofDigest(source.definition)?.uuid ?? ""));
   const paths = pathsToAsk(source.files, request);
   const { places } = await bus.request(SERVICE, "machine-target-places", to, { paths }, FILE_SURVEY_LIMIT_MS);
-  const { files, effects } = planDiskMove(source.files, places, request);
+  const { files, effects, isOntoNfs } = planDiskMove(source.files, places, request);
   const { xml } = await definitions.get(source.definition, [from]);
-  const moved = withMovedFiles(xml, files);
+  const unmarked = withMovedFiles(xml, files);
+  const exports = isOntoNfs
+    ? await bus.request(SERVICE, "machine-target-exports", to, { xml: unmarked }, FILE_SURVEY_LIMIT_MS)
+    : undefined;
+  const moved = withMovedFiles(xml, { ...files, nfs: exports });
+  const parsed = definitions.read(moved, vm);
   const needs = [...requirementsOf(moved)].filter(
     ([, { kind, name }]) => kind !== "file" || !createdPaths(files).includes(name),
   );
@@ -44,6 +50,16 @@ export async function planDisks(
     request,
   );
   const definition = { from: source.definition, to: definitionDigest(moved) };
-  const storages = storagesOf(definitions.read(moved, vm));
-  return { disks: { ...files, definition, storages, ...(isStopped && { isStopped }) }, effects };
+  const disks = { ...files, definition, storages: storagesOf(parsed), ...(isStopped && { isStopped }) };
+  if (exports === undefined) return { disks, effects };
+  const { gated, hostNetworks } = relocatabilityOf(parsed);
+  const isFenced = (target: string) =>
+    parsed.disks.find((disk) => disk.target === target)?.storage?.kind === "nfs";
+  const outcome = outcomeOnNfs(request, {
+    isFenced: files.images.every(({ target }) => isFenced(target)),
+    warnings: exports.warnings,
+    obstacles: parsed.obstacles,
+    hasHostNetworks: hostNetworks !== undefined,
+  });
+  return { disks: { ...disks, nfs: { marks: exports.marks, gated } }, effects: [...effects, outcome] };
 }

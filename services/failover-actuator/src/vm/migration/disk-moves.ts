@@ -13,29 +13,28 @@ import {
   type VmRecord,
   refuseInDoubt,
 } from "@quorate/contracts";
-import { awaitsDisks, type VmHostState } from "@quorate/core-vm";
-import { type Hypervisor, imagePathsOf, snapshotObstacle, vmNumber, vmUser } from "@quorate/host";
-import { type DiskFiles, hasSavedState, withMovedFiles } from "@quorate/host/resources";
+import { awaitsDisks } from "@quorate/core-vm";
+import { type Hypervisor, snapshotObstacle, vmNumber, vmUser } from "@quorate/host";
+import { type DiskFiles, hasSavedState, nfsMarksOf, withMovedFiles } from "@quorate/host/resources";
 import type { Bus, BusSubscription } from "@quorate/runtime";
-import { type DiskUsersDeps, domainTextsOf } from "../storage/disk-users.ts";
 import type { Definitions } from "../inventory/definitions.ts";
+import type { VmStorage } from "../storage/vm-storage.ts";
 import type { FileCopies } from "./file-copies.ts";
+import { type ImageUsersDeps, otherUseOf } from "./image-users.ts";
 
 const SERVICE = "failover-actuator";
 
-interface DiskMovesOptions {
+interface DiskMovesOptions extends ImageUsersDeps {
   readonly bus: Bus;
   readonly files: DiskFiles;
-  readonly hypervisor: DiskUsersDeps["hypervisor"] & Pick<Hypervisor, "snapshots">;
+  readonly hypervisor: ImageUsersDeps["hypervisor"] & Pick<Hypervisor, "snapshots">;
   readonly definitions: Pick<Definitions, "get" | "add" | "sharedMounts">;
+  readonly storage: Pick<VmStorage, "recognise">;
   readonly copies: Pick<FileCopies, "serve" | "expect" | "forget">;
   /** Returns the record of a stopped VM with the doubts that a start would have. */
   examined(record: VmRecord): Promise<VmRecord>;
-  /** The definitions of the managed VMs whose newest record is on this host. libvirt need not know the stopped ones. */
-  managedHere(): Promise<{ name: string; xml: string }[]>;
   /** The names of the snapshots that the cluster keeps for libvirt's tools. */
   storedSnapshots(uuid: string): Promise<string[]>;
-  host(): Readonly<VmHostState>;
 }
 
 export class DiskMoves {
@@ -46,12 +45,16 @@ export class DiskMoves {
   }
 
   serve(): BusSubscription[] {
-    const { bus, copies } = this.#options;
+    const { bus, storage, copies } = this.#options;
     return [
       bus.serve(SERVICE, "machine-source-files", ({ vm }) => this.#survey(vm)),
       bus.serve(SERVICE, "machine-target-places", async ({ paths }) => ({
         places: await Promise.all(paths.map(({ path, mediumBytes }) => this.#place(path, mediumBytes))),
       })),
+      bus.serve(SERVICE, "machine-target-exports", async (asked) => {
+        const { xml, warnings } = await storage.recognise(asked.xml, { marksOnly: true });
+        return { marks: nfsMarksOf(xml), warnings };
+      }),
       ...copies.serve(),
     ];
   }
@@ -85,8 +88,11 @@ export class DiskMoves {
       );
   }
 
-  /** Stores the definition with which this host will claim the VM, and creates the files that it names. */
-  async prepareArrival(vm: VmId, from: NodeId, placement: PlacementName, move: DiskMove): Promise<void> {
+  /**
+   * Stores the definition with which this host will claim the VM, and creates the files that it names. Returns the
+   * definition for which the storage is to be prepared.
+   */
+  async prepareArrival(vm: VmId, from: NodeId, placement: PlacementName, move: DiskMove): Promise<string> {
     const { files, definitions, copies } = this.#options;
     const { xml } = await definitions.get(move.definition.from, [from]);
     const moved = withMovedFiles(xml, move);
@@ -100,6 +106,8 @@ export class DiskMoves {
     const user = vmUser(vmNumber(parsed.uuid));
     await files.create(placement, move, user);
     copies.expect(vm, { placement, move, xml: moved, user });
+    // The copied media do not exist yet, and an NFS client that had looked for them would remember that.
+    return withMovedFiles(xml, { ...move, media: move.media.filter(({ isCopied }) => !isCopied) });
   }
 
   async settle(arrival: DiskArrival): Promise<void> {
@@ -122,8 +130,12 @@ export class DiskMoves {
   }
 
   /** Somebody may have given an image to another domain since the move. Throws QuorateError as long as that has it. */
-  async deleteImages(vm: VmId, images: DiskMove["images"]): Promise<void> {
-    const shared = await this.#otherUse(images, ({ name, isActive }) => name === vm && !isActive);
+  async deleteImages(vm: VmId, { images, isStopped }: Pick<DiskMove, "images" | "isStopped">): Promise<void> {
+    const shared = await otherUseOf(this.#options, {
+      images,
+      isStopped: isStopped === true,
+      isOwn: ({ name, isActive }) => name === vm && !isActive,
+    });
     if (shared !== null)
       throw new QuorateError(
         "UNSAFE",
@@ -140,52 +152,6 @@ export class DiskMoves {
       ({ diskArrival }) => diskArrival?.isKept === false && diskArrival.paths.includes(path),
     );
     return files.place(path, isArriving ? undefined : mediumBytes, definitions.sharedMounts);
-  }
-
-  /** Finds a domain or a VM of this host that may have one of the images, under any path, or as a backing file. */
-  async #otherUse(
-    images: readonly { from: string }[],
-    isOwn: (domain: { name: string; isActive: boolean }) => boolean,
-  ): Promise<{ why: string; hint: string } | null> {
-    const { hypervisor, files, bus } = this.#options;
-    if (images.length === 0) return null;
-    const domains = await domainTextsOf({ hypervisor, vmLoop: { host: this.#options.host() } });
-    const managed = (await this.#options.managedHere()).map((each) => ({
-      ...each,
-      isActive: domains.some(({ name, isActive }) => isActive && name === each.name),
-    }));
-    const others = [...managed, ...domains].filter((each) => !isOwn(each));
-    const imageAmong = async (paths: readonly string[]) => {
-      for (const { from } of images) if ((await files.findSame(from, paths)) !== null) return from;
-      return null;
-    };
-    for (const { name, isActive, xml } of others) {
-      const [quoted, there] = [quotedForShell(name), `On node ${bus.nodeId}:`];
-      const edit = managed.some((each) => each.name === name)
-        ? `See: quorate vm show ${quoted}`
-        : `${there} virsh edit ${quoted}`;
-      const named = await imageAmong(imagePathsOf(xml, name));
-      if (named !== null)
-        return {
-          why: `the domain ${name} has its image ${named} too`,
-          hint: `Give that domain a copy of the file, or remove the disk from it. ${edit}`,
-        };
-      // The live XML of an active domain names all its backing files.
-      for (const { target, paths, unknownBelow } of isActive ? [] : await files.chainsOf(xml, name)) {
-        const backing = await imageAmong(paths);
-        if (backing !== null)
-          return {
-            why: `the domain ${name} is backed by its image ${backing}`,
-            hint: `Start that domain, and make its disk independent. ${there} virsh blockpull ${quoted} ${target} --wait`,
-          };
-        if (unknownBelow !== undefined)
-          return {
-            why: `the backing files of ${unknownBelow} cannot be read, so the domain ${name} may need its images`,
-            hint: `Repair that file, name its backing files in that domain's definition, or remove the disk from it. ${edit}`,
-          };
-      }
-    }
-    return null;
   }
 
   async #survey(vm: VmId, known?: SourceFiles["media"]): Promise<{ files: SourceFiles; definition: string }> {
@@ -209,7 +175,11 @@ export class DiskMoves {
     const snapshots = await this.#options.hypervisor.snapshots(vm);
     // The remedy for internal snapshots comes first, because this one would hide them from libvirt.
     if (snapshots.length > 0) files.obstacles.push(snapshotObstacle(vm, snapshots));
-    const shared = await this.#otherUse(files.images, ({ name }) => name === vm);
+    const shared = await otherUseOf(this.#options, {
+      images: files.images,
+      isStopped: running.live === null,
+      isOwn: ({ name }) => name === vm,
+    });
     if (shared !== null) files.obstacles.push({ ...shared, why: `${shared.why}, which a move would delete` });
     return files;
   }
@@ -227,14 +197,14 @@ export class DiskMoves {
   }
 
   async #running(vm: VmId) {
-    const { hypervisor, definitions, bus } = this.#options;
+    const { hypervisor, definitions, node } = this.#options;
     const record = this.#options.host().vms[vm]?.record;
     const hasGuest = record?.released === null && record.started?.hold === undefined;
     const [live] = hasGuest ? await hypervisor.live([vm]) : [];
     if (record == null || (hasGuest && live === undefined))
       throw new QuorateError(
         "MIGRATION_REFUSED",
-        `${vm} does not run on node ${bus.nodeId}.`,
+        `${vm} does not run on node ${node}.`,
         `See: quorate vm show ${quotedForShell(vm)}`,
       );
     const { xml, digest, parsed } = await definitions.get(record.definition, []);

@@ -178,12 +178,12 @@ export class FileCopies {
       const server = { address: order.loopback, port: relay.port };
       this.#awaited(vm, placement);
       await files.restrictPort(placement, { ...server, user: relay.user });
-      const { move, begun } = this.#awaited(vm, placement);
+      const { move, user, begun } = this.#awaited(vm, placement);
       // A second copy would not overwrite what the first has written where the source has a hole by now.
       if (begun.has(path) || !createdPaths(move).includes(path)) throw interrupted();
       const ended = new AbortController();
       const served = files
-        .serve(placement, move, path, { ...server, signal: ended.signal })
+        .serve(placement, move, path, user, { ...server, signal: ended.signal })
         .catch((error: unknown) => ended.signal.aborted || logFailure(error, `${path} was not received`))
         .finally(() => relay.close());
       begun.set(path, async () => {

@@ -70,7 +70,7 @@ export async function copiesAfterMove(
 }
 
 async function planMove(bus: Bus, vm: string, to: NodeId, directory: string | undefined): Promise<string[]> {
-  const command = { kind: "move" as const, vm, to, withDisks: { directory } };
+  const command = { kind: "move" as const, vm, to, withDisks: { directory, bypassesCache: true as const } };
   const { effects, obstacles, notes } = await bus.request(
     "failover-actuator",
     "machine-command",

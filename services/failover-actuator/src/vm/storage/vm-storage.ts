@@ -160,10 +160,10 @@ export class VmStorage {
     await this.host.fence({ vm, xml }, { nodes, spared, view });
   }
 
-  /** Prepares the storage for a live migration from `from`, whose record this is. */
-  async prepareArrival(record: VmRecord, from: NodeId): Promise<void> {
+  /** Prepares the storage for a live migration from `from`, whose record this is. `moved` is its definition if its disks come along. */
+  async prepareArrival(record: VmRecord, from: NodeId, moved?: string): Promise<void> {
     const { copies = [], storageHandovers = [] } = this.#options.loop().cluster.reports[from] ?? {};
-    const defined = await this.#definedBy(record);
+    const defined = moved === undefined ? await this.#definedBy(record) : { vm: record.vm, xml: moved };
     const source = copies.find(({ vm }) => vm === record.vm);
     // A report about an earlier instance could make this host take over the running one's connection.
     const isCurrent = samePlacement(source?.placement, record.placement) && hasStarted(source?.state);

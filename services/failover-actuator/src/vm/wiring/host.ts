@@ -108,6 +108,8 @@ export function createHostParts(
     logFailure,
   });
   const diskMoves = new DiskMoves({
+    node,
+    storage,
     copies,
     examined: (record) => {
       const { vmLoop, records } = later();
