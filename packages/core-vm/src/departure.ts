@@ -6,7 +6,7 @@ import {
   type VmId,
 } from "@quorate/contracts";
 import { STOP_RETRY_US } from "./master/states/migrating.ts";
-import { isLeftBehind, isStillHere, staysBehind } from "./agent/host-stop.ts";
+import { goesDownWithQuorum, isLeftBehind, isStillHere, staysBehind } from "./agent/host-stop.ts";
 import type { VmFacts } from "./agent/facts.ts";
 import type { VmHostState } from "./agent/state.ts";
 import { indexOf } from "./cluster/vm-index.ts";
@@ -72,7 +72,8 @@ export function departureOf(host: VmHostState, relocator: RelocatorState, nowUs:
   const staying = stayingHosts(relocator);
   const mayWait =
     leaving.takesQuorum === true && nowUs < (leaving.awaitsMarksSinceUs ?? nowUs) + MARKS_WAIT_US;
-  if (mayWait && staying.length > 0 && lacksMarks(host, relocator, staying)) {
+  const isNeeded = () => lacksMarks(host, relocator, staying) || hasCopiesInUse(host, relocator, staying);
+  if (mayWait && staying.length > 0 && isNeeded()) {
     const waits = `waits until the VMs of node ${staying.join(", node ")} can run on without a quorum`;
     return { left, waits, mayGo: false };
   }
@@ -140,6 +141,22 @@ function lacksMarks(
     if (!staying.includes(node) && bindingOf(record, config.rules) !== null) return false;
     return !staying.some((each) => at.get(each)?.instances.get(record.vm)?.unprotected === true);
   });
+}
+
+/** Whether a VM on one of these hosts would wait for a copy here. Only a commit lets it write without that copy. */
+function hasCopiesInUse(
+  host: VmHostState,
+  { cluster: { reports } }: RelocatorState,
+  staying: readonly NodeId[],
+): boolean {
+  if (!goesDownWithQuorum(host)) return false;
+  const own = new Map(reports[host.config.node]?.diskCopies?.map((copy) => [copy.replication, copy]));
+  return staying
+    .flatMap((node) => reports[node]?.diskCopies ?? [])
+    .some(({ replication, isPrimary, connection }) => {
+      const copy = own.get(replication);
+      return isPrimary && copy !== undefined && (copy.isUsable || connection !== "standalone");
+    });
 }
 
 function progressOf({ orders, forcedOff }: VmHostState, { vm, instance, movedTo, stop }: VmFacts): string {

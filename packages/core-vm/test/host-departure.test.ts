@@ -1,4 +1,4 @@
-import type { NodeId } from "@quorate/contracts";
+import type { CopyReport, NodeId } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { takesQuorum } from "../src/departure.ts";
@@ -78,6 +78,7 @@ describe("the departure of a host", () => {
     others: Record<NodeId, { leaving?: boolean; busy?: boolean; isMarked?: boolean }>,
     seconds = 1,
     hasWitness = false,
+    diskCopies: Record<NodeId, CopyReport[]> = {},
   ) => {
     const bench = running();
     bench.copies = [];
@@ -93,6 +94,7 @@ describe("the departure of a host", () => {
             ...report,
             node: Number(node),
             leaving,
+            diskCopies: diskCopies[Number(node)],
             copies: busy ? [instance({ unprotected: isMarked })] : [],
           },
         ];
@@ -102,7 +104,7 @@ describe("the departure of a host", () => {
       ...{ stampUs: 0, term: 1, master: false, masterLeaseEndUs: 0, fences: [], disarmed: false },
       view: { term: 1, number: 1 },
       viewHeldAtUs: 0,
-      members: [1, ...Object.keys(others).map(Number)],
+      members: [...new Set([1, ...Object.keys(others).map(Number)])],
     };
     const relocator = {
       ...createRelocatorState(relocatorConfig(1, 0)),
@@ -238,6 +240,17 @@ describe("the departure of a host", () => {
     expect(ask({ 2: { busy: true } }, 22).mayGo).toBe(true);
     // The VM that was shut down here is about to be started there.
     expect(ask({ 2: {} }, 12).mayGo).toBe(false);
+  });
+
+  it("waits until a replicated VM there has gone on without the copy here", () => {
+    const copy = { replication: "0000abcd", copy: "a", state: "current", stamp: null };
+    const mayGo = (isUsable: boolean, connection: CopyReport["connection"]) =>
+      ask({ 1: {}, 2: { busy: true, isMarked: true } }, 12, false, {
+        1: [{ ...copy, isPrimary: false, isUsable, connection: "connecting" }],
+        2: [{ ...copy, isPrimary: true, isUsable: true, connection }],
+      }).mayGo;
+    expect([mayGo(false, "connected"), mayGo(true, "standalone")]).toEqual([false, false]);
+    expect(mayGo(false, "standalone")).toBe(true);
   });
 
   it("counts the witness's vote", () => {

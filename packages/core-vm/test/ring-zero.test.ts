@@ -123,7 +123,9 @@ describe("a replicated VM on a host without ring 0", () => {
       seen: { copy: "copy1", epoch: 1, isPrimary: true } as SeenCopy,
     });
     const peer = { replication: ID, copy: "copy2", state: "current", isUsable: isPeerUsable } as const;
-    copies.peers = { 2: { [ID]: { ...peer, stamp: null, isPrimary: false, connection: "connecting" } } };
+    copies.peers = {
+      2: { [ID]: { ...peer, stamp: null, isPrimary: false, connection: "connecting", goesDown: false } },
+    };
     const sources = {
       ...{ numberOf: () => 7, storagesOf: () => [replicatedStorage(ID)], vmOf: () => "a" },
       ...{ isSwitching: () => false, isAborted: () => false, networksGoneAt: () => goneThere },

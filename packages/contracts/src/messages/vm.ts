@@ -196,6 +196,8 @@ export const VmReportSchema = z.object({
   stopsCluster: z.boolean().optional(),
   /** With `leaving`: the hosts that stay will have no quorum. */
   takesQuorum: z.boolean().optional(),
+  /** With `takesQuorum`: the host is shut down or rebooted, so its copies of replicated disks go away too. */
+  goesDown: z.boolean().optional(),
   /** The VMs whose start a libvirt tool waits for here. With `hasRun`, the tool has just ended the VM, as for a revert. */
   toolStarts: z.array(z.object({ vm: VmIdSchema, hasRun: z.boolean() })).optional(),
   /** This host's processor. It is missing until the host has read it. */

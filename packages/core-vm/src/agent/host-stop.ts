@@ -88,6 +88,11 @@ export function beginToLeave(context: VmContext, request: LeaveRequest): void {
   context.recordReason("HOST_LEAVING", message, { seconds });
 }
 
+/** Whether this host's kernel goes down too, and leaves the other hosts without a quorum. */
+export function goesDownWithQuorum({ leaving }: VmHostState): boolean {
+  return leaving?.takesQuorum === true && leaving.hostStaysUp !== true && !leaving.keepsLocal;
+}
+
 function isEmptied(state: VmHostState): boolean {
   return activeVms(state).every((each) => !isStillHere(each) || staysBehind(state, each));
 }

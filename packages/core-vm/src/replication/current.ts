@@ -1,7 +1,7 @@
 /** Decides whether this host's copy has every acknowledged write, and whether a VM may use it. */
 import type { CopyReport, DiskCopy, Replication } from "@quorate/contracts";
 import { copyOn, isOnlyCurrent, otherCopy } from "./records.ts";
-import { type CopyFacts, keyOf, type ReplicationState, type SeenCopy } from "./state.ts";
+import { type CopyFacts, keyOf, type PeerCopy, type ReplicationState, type SeenCopy } from "./state.ts";
 
 /** A copy that both the record and this host have. */
 export interface OwnCopy {
@@ -11,7 +11,7 @@ export interface OwnCopy {
   readonly seen: SeenCopy;
   readonly other: DiskCopy | undefined;
   /** The other copy's report, if its host is in the view. */
-  readonly peer: CopyReport | undefined;
+  readonly peer: PeerCopy | undefined;
 }
 
 /** A deposed master can serve a record that is older than one on which this host has acted. */

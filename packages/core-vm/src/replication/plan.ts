@@ -141,7 +141,8 @@ function needsToBeAlone(context: ReplicationContext, copy: OwnCopy): boolean {
   if (facts.use !== "owner" || isAlone(copy)) return false;
   // A peer that is still primary belongs to a host that was fenced, and may still be writing.
   if (!seen.isPrimary) return seen.peer === null || seen.peer.isPrimary;
-  if (seen.peer !== null) return false;
+  // The commit needs the vote of the peer's host, so it cannot wait until the connection ends.
+  if (seen.peer !== null) return peer?.goesDown === true && !seen.peer.isPrimary;
   return seen.isSuspended || other?.isCurrent === true || !isPeerWaiting(copy);
 }
 
@@ -218,7 +219,7 @@ function connection(context: ReplicationContext, copy: OwnCopy): CopyStep | null
 }
 
 function isPeerWaiting({ peer }: OwnCopy): boolean {
-  return peer !== undefined && peer.connection !== "standalone" && !peer.isPrimary;
+  return peer !== undefined && peer.connection !== "standalone" && !peer.isPrimary && !peer.goesDown;
 }
 
 /** The other host knows best, and this host's record may be old. */

@@ -1,14 +1,16 @@
 /** Reads what the hosts report about their copies. */
-import type { CopyReport, DiskCopy, NodeId, Replication } from "@quorate/contracts";
+import type { CopyReport, DiskCopy, NodeId, Replication, VmReport } from "@quorate/contracts";
 import type { ReportedCopy } from "../verification/pair.ts";
 
 /** The last report of each host, which outlives its membership. */
 export interface HostReports {
   /** The hosts in the view, if that is known. */
   readonly members: readonly NodeId[] | undefined;
-  readonly reports: Readonly<
-    Record<NodeId, { readonly node: NodeId; readonly diskCopies?: readonly CopyReport[] | undefined }>
-  >;
+  readonly reports: Readonly<Record<NodeId, HostReport>>;
+}
+
+interface HostReport extends Pick<VmReport, "node" | "leaving" | "goesDown"> {
+  readonly diskCopies?: readonly CopyReport[] | undefined;
 }
 
 /** A host that is out of the view counts as reporting nothing. */
@@ -18,8 +20,10 @@ function copiesAt({ members, reports }: HostReports, node: NodeId): readonly Cop
 
 /** The copies of each host other than `own` that has ever reported. */
 export function peerCopies(hosts: HostReports, own: NodeId) {
-  return Object.values(hosts.reports).flatMap(({ node }) =>
-    node === own ? [] : [[node, copiesAt(hosts, node)] as const],
+  // If both hosts stop, both copies stay current, so that either host can start the VM later.
+  const stays = hosts.reports[own]?.leaving !== true;
+  return Object.values(hosts.reports).flatMap(({ node, goesDown }) =>
+    node === own ? [] : { node, copies: copiesAt(hosts, node), goesDown: stays && goesDown === true },
   );
 }
 

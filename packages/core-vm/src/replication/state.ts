@@ -147,6 +147,11 @@ export interface CopyFacts {
   aloneAtUs: number;
 }
 
+export interface PeerCopy extends CopyReport {
+  /** Its host is about to go down, and to take the quorum away. */
+  goesDown: boolean;
+}
+
 export interface ReplicationConfig {
   node: NodeId;
   tokenUs: number;
@@ -156,7 +161,7 @@ export interface ReplicationState extends StepLedger<ReplicationStep> {
   config: ReplicationConfig;
   copies: Record<string, CopyFacts>;
   /** The copy reports of the other hosts in the view, by node and replication. */
-  peers: Readonly<Record<NodeId, Readonly<Record<string, CopyReport>>>>;
+  peers: Readonly<Record<NodeId, Readonly<Record<string, PeerCopy>>>>;
   /** When the next inspection is due. */
   inspectAtUs: number;
   hasInspected: boolean;

@@ -52,7 +52,7 @@ export type ReplicationInput =
   /** The use of each replication that this core knows. */
   | { kind: "uses"; uses: Readonly<Record<string, DiskUse>> }
   /** Another host's report. It is empty for a host that has left the view. */
-  | { kind: "peer"; node: NodeId; copies: readonly CopyReport[] }
+  | { kind: "peer"; node: NodeId; copies: readonly CopyReport[]; goesDown?: boolean }
   | { kind: "done"; id: number; outcome: ReplicationOutcome };
 
 /**
@@ -95,7 +95,7 @@ function take(context: ReplicationContext, input: ReplicationInput): void {
       }
       return;
     case "peer":
-      return takePeer(state, input.node, input.copies);
+      return takePeer(state, input);
     case "done":
       return takeOutcome(context, input.id, input.outcome);
     default:
@@ -114,11 +114,14 @@ function takeRecord(state: ReplicationState, record: Replication): void {
   if (record.epoch > (facts.record?.epoch ?? 0)) Object.assign(facts, { record, freshness: "stale" });
 }
 
-function takePeer(state: ReplicationState, node: NodeId, copies: readonly CopyReport[]): void {
+function takePeer(
+  state: ReplicationState,
+  { node, copies, goesDown = false }: ReplicationInput & { kind: "peer" },
+): void {
   const before = state.peers[node];
   state.peers = {
     ...state.peers,
-    [node]: Object.fromEntries(copies.map((copy) => [copy.replication, copy])),
+    [node]: Object.fromEntries(copies.map((copy) => [copy.replication, { ...copy, goesDown }])),
   };
   for (const { replication, stamp } of copies) {
     const facts = state.copies[replication];

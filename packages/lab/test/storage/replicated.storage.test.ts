@@ -68,6 +68,24 @@ describe.runIf(process.arch === "x64")("a VM with replicated disks", () => {
     await expectNothingLost();
   });
 
+  it("writes on when the host of its other copy is powered off, and takes the quorum away", async () => {
+    const run = async (_: StorageBed, host: EmulatedHost) => {
+      const peer = bed.other(host);
+      await bed.disconnect(bed.server, ["cluster"]);
+      await peer.run(`until quorate status --json | grep -q '"present": *2'; do sleep 1; done`);
+      await peer.shutDown();
+      await vm.untilWrites(host, Date.now(), 10);
+      await bed.reconnect(bed.server);
+      await POWER_CUT.end(bed, peer, [vm]);
+      return host;
+    };
+    await survive(bed, [vm], { name: "a poweroff that takes the quorum away", run });
+    await hostOf([vm]).run(
+      `until quorate vm list | grep '^${vm.name} .* yes$' | grep -qv 'runs on'; do sleep 1; done`,
+    );
+    await expectNothingLost();
+  });
+
   it("cannot fail over while a snapshot takes its writes, and can again after the merge", async () => {
     const host = hostOf([vm]);
     const until = (text: string) =>

@@ -50,7 +50,7 @@ const copies: LocalCopies = new LocalCopies({
   resyncMibPerS: () => view?.resyncMibPerS ?? 50,
   addressOf: (wanted) => (wanted === node ? ownAddress : peerAddress),
   useOf: () => view?.use ?? null,
-  peers: () => [[peerNode, view?.peer]],
+  peers: () => [{ node: peerNode, copies: view?.peer, goesDown: false }],
   beforeConnect: (record) => encryption.beforeConnect(record),
   onReason: ({ message }) => send({ log: message }),
 });

@@ -83,13 +83,13 @@ class Core {
     for (const { id, step } of effects) this.#inFlight.set(id, step);
   }
 
-  hears(node: NodeId, change: Partial<CopyReport>): void {
+  hears(node: NodeId, change: Partial<CopyReport>, goesDown = false): void {
     const { id, stamp } = copy(node);
     const report: CopyReport = {
       ...{ replication: REPLICATION, copy: id, state: "unverified", isUsable: false, stamp },
       ...{ isPrimary: false, connection: "connected", ...change },
     };
-    this.take({ kind: "peer", node, copies: [report] });
+    this.take({ kind: "peer", node, copies: [report], goesDown });
   }
 
   /** Answers the inspection in flight, and returns whether there was one. */
@@ -260,5 +260,21 @@ export const CASES: Record<string, () => void> = {
     const core = new Core(1, record, "owner", { ...CUT_OFF, isPrimary: true, isSuspended: true });
     forbid(isUsed(core), "a copy is used although the other one has gone on alone");
     assert.equal(core.step?.kind, "demote");
+  },
+
+  "a primary goes on alone before its peer's host takes the quorum away, and connects again if that host stays"() {
+    const core = new Core(1, BOTH_CURRENT, "owner", { isPrimary: true });
+    core.hears(2, {}, true);
+    core.finds({});
+    core.ends("disconnect", { ...CUT_OFF, isSuspended: true });
+    core.hears(2, { connection: "connecting" }, true);
+    assert.equal(core.committing?.copies[1]?.isCurrent, false);
+    core.ends("commit", {});
+    core.ends("mark-alone", { isAlone: true, epoch: 6 });
+    core.ends("resume", { isSuspended: false });
+    core.waits(5);
+    assert.equal(core.step, undefined);
+    core.hears(2, { connection: "connecting" });
+    core.ends("connect", {});
   },
 };

@@ -36,7 +36,7 @@ export interface LocalCopiesOptions {
   /** Null while that is not known. */
   useOf(replication: string, vmNumber: number): DiskUse | null;
   /** The copies of each other host. A host that is out of the view has none. */
-  peers(): Iterable<readonly [NodeId, readonly CopyReport[] | undefined]>;
+  peers(): Iterable<{ node: NodeId; copies: readonly CopyReport[] | undefined; goesDown: boolean }>;
   /** It throws if the copy could send in clear, and must not. */
   beforeConnect(record: Replication): Promise<void>;
   onCreated?(replication: string, copy: string): Promise<void>;
@@ -107,10 +107,10 @@ export class LocalCopies {
     if (changed.length > 0) this.#step({ kind: "uses", uses: Object.fromEntries(changed) });
     if (tokenUs() !== this.#state.config.tokenUs)
       this.#step({ kind: "config", config: { node, tokenUs: tokenUs() } });
-    for (const [peer, copies] of peers()) {
+    for (const { node: peer, copies, goesDown } of peers()) {
       if (this.#peers.get(peer) === copies) continue;
       this.#peers.set(peer, copies);
-      this.#step({ kind: "peer", node: peer, copies: copies ?? [] });
+      this.#step({ kind: "peer", node: peer, copies: copies ?? [], goesDown });
     }
   }
 
