@@ -6,7 +6,7 @@ import {
   type VmId,
 } from "@quorate/contracts";
 import { STOP_RETRY_US } from "./master/states/migrating.ts";
-import { goesDownWithQuorum, isLeftBehind, isStillHere, staysBehind } from "./agent/host-stop.ts";
+import { goesDownTakingQuorum, isLeftBehind, isStillHere, staysBehind } from "./agent/host-stop.ts";
 import type { VmFacts } from "./agent/facts.ts";
 import type { VmHostState } from "./agent/state.ts";
 import { indexOf } from "./cluster/vm-index.ts";
@@ -149,7 +149,7 @@ function hasCopiesInUse(
   { cluster: { reports } }: RelocatorState,
   staying: readonly NodeId[],
 ): boolean {
-  if (!goesDownWithQuorum(host)) return false;
+  if (!goesDownTakingQuorum(host)) return false;
   const own = new Map(reports[host.config.node]?.diskCopies?.map((copy) => [copy.replication, copy]));
   return staying
     .flatMap((node) => reports[node]?.diskCopies ?? [])

@@ -25,6 +25,8 @@ const SourceMediumSchema = z.object({
   from: AbsolutePathSchema,
   sizeBytes: bytes,
   sha256: z.string(),
+  /** Every user may read it, so other VMs can share its copy on NFS. */
+  isPublic: z.literal(true).optional(),
 });
 
 /** How the target's exports are mounted, as a definition's `<metadata>` has it. */
@@ -87,7 +89,7 @@ export const TargetPlaceSchema = z.object({
   fileSystem: z
     .object({
       device: z.string(),
-      kind: z.enum(["local", "nfs", "shared", "memory"]),
+      kind: z.enum(["local", "nfs", "link-to-nfs", "shared", "memory"]),
       isWritable: z.boolean(),
       freeBytes: bytes,
       totalBytes: bytes,

@@ -89,7 +89,7 @@ export function beginToLeave(context: VmContext, request: LeaveRequest): void {
 }
 
 /** Whether this host's kernel goes down too, and leaves the other hosts without a quorum. */
-export function goesDownWithQuorum({ leaving }: VmHostState): boolean {
+export function goesDownTakingQuorum({ leaving }: VmHostState): boolean {
   return leaving?.takesQuorum === true && leaving.hostStaysUp !== true && !leaving.keepsLocal;
 }
 

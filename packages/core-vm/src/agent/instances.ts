@@ -174,7 +174,9 @@ function planRun(
   if (!current) {
     if (lacksArrivedDisks(context, facts, order)) return;
     const record = claimOf(facts, withArrivedDisks(context, order.record), order.placement);
-    const guard = guardOf(context, record, record.started?.gated ?? record.gated);
+    // The watchdog is armed for the ordered record, whose disks may become shared only with this claim.
+    const { storage } = order.record;
+    const guard = guardOf(context, { ...record, storage }, record.started?.gated ?? record.gated);
     if (guard === "awaited") return;
     keepArrivedDisks(facts, order.placement);
     if (guard === "missing") {

@@ -13,7 +13,7 @@ import { hasStep, isBlockedByGate } from "./blocked.ts";
 import { fullDiskReport } from "./full-disks.ts";
 import { healthReport } from "./guest-health.ts";
 import { stopReport } from "./guest-stop.ts";
-import { goesDownWithQuorum, staysBehind } from "./host-stop.ts";
+import { goesDownTakingQuorum, staysBehind } from "./host-stop.ts";
 import { isUnguarded } from "./watchdog.ts";
 import { graceIn } from "../lease-grace.ts";
 import { isGated, samePlacement } from "../placement.ts";
@@ -81,7 +81,7 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
     ...(state.leaving?.keepsLocal === true ? { keepsLocal: true } : {}),
     ...(state.leaving?.stopsCluster === true && { stopsCluster: true }),
     ...(state.leaving?.takesQuorum === true && { takesQuorum: true }),
-    ...(goesDownWithQuorum(state) && { goesDown: true }),
+    ...(goesDownTakingQuorum(state) && { goesDown: true }),
     features: [...VM_FEATURES],
   };
 }

@@ -107,7 +107,7 @@ function awaitedTimeouts({ state }: VmContext): number[] {
     const own = vms[order.vm]?.record;
     if (order.kind === "run" && samePlacement(own?.placement, order.placement)) return [];
     const { record } = order;
-    if (isGated(record)) return [];
+    if (isGated(record) && record.released?.wasUngated !== true) return [];
     const configuredTimeout = record.storage === "local" ? [] : (config.watchdogUs ?? []);
     return shorterGuarantee(record.watchdogUs, own?.watchdogUs).watchdogUs ?? configuredTimeout;
   });

@@ -33,6 +33,7 @@ const RESERVE = { part: 0.05, mostBytes: 1024 * MIB };
 
 const NOT_LOCAL = {
   nfs: "on NFS there, where only a move that names that directory puts disks",
+  "link-to-nfs": "a symbolic link to NFS there, and only its real path can be fenced",
   shared: "on shared storage there, and disks can only be moved to a host's own or to NFS",
   memory: "in the memory of that host, and would lose the disks at a reboot",
 };
@@ -192,7 +193,8 @@ export function outcomeOnNfs(
 ): string {
   const { vm, directory } = request;
   const [[warning = `${directory} cannot be fenced there`], [obstacle]] = [found.warnings, found.obstacles];
-  if (!found.isFenced) throw refusal(request, warning, "Correct that, or name a local directory.");
+  if (!found.isFenced)
+    throw refusal(request, warning.replace(/\.$/, ""), "Correct that, or name a local directory.");
   const then = `${vm} is then on shared storage`;
   if (obstacle !== undefined) return `${then}, but its lease does not fence it: ${obstacle}.`;
   if (found.hasHostNetworks)

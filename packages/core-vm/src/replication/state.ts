@@ -148,7 +148,7 @@ export interface CopyFacts {
 }
 
 export interface PeerCopy extends CopyReport {
-  /** Its host is about to go down, and to take the quorum away. */
+  /** Its host is about to go down and take the quorum away, while this host stays. */
   goesDown: boolean;
 }
 

@@ -1,4 +1,5 @@
 /** The files of a move with disks, on its source and on its target (ADR 117). Child processes touch them, because a disk may hang. */
+import { constants } from "node:fs";
 import { posix } from "node:path";
 import {
   createdPaths,
@@ -39,6 +40,8 @@ const SHARED_TYPES = /^(nfs|cifs|smb|ceph|gfs|ocfs|lustre|gpfs|autofs)/;
 /** `ln` replaces no file. The marker stays as a second name, and proves which file the move has created. */
 const PUBLISH = 'chown -- "$3" "$1"; sync -- "$1" "${1%/*}/"; ln -T -- "$1" "$2"; sync -- "${1%/*}/"';
 const CHECKSUM = 'sha256sum <"$1"';
+/** A medium that still has a move's marker is deleted if that move fails, and one that is unreadable is another VM's. */
+const CHECKSUM_FOR_REUSE = `[ -n "$(find "\${1%/*}/" -maxdepth 1 -name '.quorate-move-*' -samefile "$1")" ] || ${CHECKSUM} || :`;
 const DISCARD = 'if [ "$1" -ef "$2" ]; then rm -- "$2"; sync -- "${1%/*}/"; fi';
 const DELETE = `if [ "$(stat -c ${FILE_ID} -- "$1" 2>/dev/null)" = "$2" ]; then rm -- "$1"; sync -- "\${1%/*}/"; fi`;
 
@@ -108,9 +111,13 @@ export class DiskFiles {
     for (const medium of obstacles.length === 0 ? media : []) {
       // A stopped VM has no use for a medium that is gone. If it must have one, the target's offer says so.
       if (live === null && (await this.findSame(medium.from, [medium.from])) === null) continue;
-      const sizeBytes = Number(await this.#run(["stat", "-L", "-c", "%s", "--", medium.from]));
+      const [size, mode = ""] = (await this.#run(["stat", "-L", "-c", "%s %a", "--", medium.from])).split(
+        " ",
+      );
+      const [sizeBytes, isPublic] = [Number(size), (parseInt(mode, 8) & constants.S_IROTH) !== 0];
       const same = known.find((each) => each.from === medium.from && each.sizeBytes === sizeBytes);
-      files.media.push({ ...medium, sizeBytes, sha256: same?.sha256 ?? (await this.#checksum(medium.from)) });
+      const sha256 = same?.sha256 ?? (await this.#shell(CHECKSUM, medium.from)).slice(0, 64);
+      files.media.push({ ...medium, sizeBytes, sha256, ...(isPublic && { isPublic }) });
     }
     return files;
   }
@@ -140,11 +147,13 @@ export class DiskFiles {
       exists &&
       mediumBytes !== undefined &&
       Number((await stat("-L", "-c", "%s", "--", path))?.[0]) === mediumBytes;
-    const file = { path, exists, ...(isAlike && { sha256: await this.#checksum(path) }) };
+    const sha256 = isAlike ? (await this.#shell(CHECKSUM_FOR_REUSE, path)).slice(0, 64) : "";
+    const file = { path, exists, ...(sha256 !== "" && { sha256 }) };
     const [device] = (await stat("-c", "%d", "--", directory)) ?? [];
     const [block, total, free, type = ""] = (await stat("-f", "-c", "%S %b %a %T", "--", directory)) ?? [];
     if (device === undefined || block === undefined) return { ...file, fileSystem: null };
-    const kind = kindOfFileSystem(type, isBelow(sharedMounts, path));
+    const isLink = (await this.#run(["realpath", "--", directory])) !== `${posix.dirname(path)}\n`;
+    const kind = kindOfFileSystem(type, { isLink, isSharedMount: isBelow(sharedMounts, path) });
     const isWritable = (await runTool(this.#files, ["test", "-w", directory], OPTIONS)).exitCode === 0;
     const [freeBytes, totalBytes] = [Number(free) * Number(block), Number(total) * Number(block)];
     return { ...file, fileSystem: { device, kind, isWritable, freeBytes, totalBytes } };
@@ -219,7 +228,8 @@ export class DiskFiles {
         `The medium in ${medium.target} was changed meanwhile.`,
         "Try again.",
       );
-    await this.#shellAt(marker, user, PUBLISH, path, String(user));
+    const mode = medium.isPublic === true ? 644 : 600;
+    await this.#shellAt(marker, user, `chmod ${mode} -- "$1"; ${PUBLISH}`, path, String(user));
   }
 
   /** Returns a text that changes when one of the files is written or replaced. */
@@ -278,10 +288,6 @@ export class DiskFiles {
     for (const { from, fileId } of images) await this.#shell(DELETE, from, fileId);
   }
 
-  async #checksum(path: string): Promise<string> {
-    return (await this.#shell(CHECKSUM, path)).slice(0, 64);
-  }
-
   async #nft(input: string): Promise<void> {
     await runToolOrThrow(this.#context, ["nft", "-f", "-"], { input: `${input}\n`, isLowPriority: true });
   }
@@ -312,8 +318,11 @@ export class DiskFiles {
   }
 }
 
-function kindOfFileSystem(type: string, isSharedMount: boolean) {
-  if (type === "nfs") return "nfs";
+function kindOfFileSystem(
+  type: string,
+  { isLink, isSharedMount }: { isLink: boolean; isSharedMount: boolean },
+) {
+  if (type === "nfs") return isLink ? "link-to-nfs" : "nfs";
   if (isSharedMount || SHARED_TYPES.test(type)) return "shared";
   return ["tmpfs", "ramfs"].includes(type) ? "memory" : "local";
 }

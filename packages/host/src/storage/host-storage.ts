@@ -19,6 +19,7 @@ import type {
   JoiningUse,
   JoinOrder,
   JoinResult,
+  RecogniseOptions,
   StorageDriver,
   StorageVm,
 } from "./storage-kind.ts";
@@ -31,6 +32,8 @@ export interface DefinedVm {
 
 /** What each kind tells the target of a live migration, by the kind's name. */
 export type StorageHandover = Readonly<Record<string, string>>;
+
+type MarkOptions = Omit<RecogniseOptions, "otherFiles"> & { readonly before?: string };
 
 /** Calls the drivers of the kinds that a VM uses. `StorageDriver` documents each call. */
 export class HostStorage {
@@ -47,20 +50,20 @@ export class HostStorage {
    * `mayMark` tells whether a definition may get its first marks of a kind that `needsAllHosts`, and `before` is the
    * definition that this one replaces. Throws QuorateError if an image would lose its mark.
    */
-  async recognise(
-    xml: string,
-    mayMark: (kind: string) => boolean,
-    options: { before?: string; marksOnly?: boolean } = {},
-  ) {
+  async recognise(xml: string, mayMark: (kind: string) => boolean, options: MarkOptions = {}) {
     const domain = parseDomain(xml, "the definition");
     const { isChanged, warnings } = await this.mark(domain, mayMark, options);
     return { xml: isChanged ? domainText(domain) : xml, warnings };
   }
 
   /** Like `recognise`, in place. */
-  async mark(domain: Element, mayMark: (kind: string) => boolean, { before = "", marksOnly = false } = {}) {
+  async mark(
+    domain: Element,
+    mayMark: (kind: string) => boolean,
+    { before = "", ...checks }: MarkOptions = {},
+  ) {
     const earlier = mayHaveMarks(before) ? parseDomain(before, "the VM's definition") : null;
-    const options = { otherFiles: otherWrittenFilesOf(domain), marksOnly };
+    const options = { otherFiles: otherWrittenFilesOf(domain), ...checks };
     const [images, warnings] = [hostImagesOf(domain), [] as string[]];
     let isChanged = false;
     for (const kind of STORAGE_KINDS) {

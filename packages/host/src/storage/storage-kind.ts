@@ -110,6 +110,8 @@ export interface RecogniseOptions {
   readonly otherFiles?: readonly string[];
   /** Nobody reads the warnings, so the checks that only produce some are skipped. */
   readonly marksOnly?: boolean;
+  /** A move is to create the images. They get no marks if the host still needs something for them. */
+  readonly areImagesNew?: boolean;
 }
 
 export interface Recognition {

@@ -72,14 +72,17 @@ export async function failOver(
       return { vm, first };
     }),
   );
-  const onTarget = await readDecisions(to, toClockMs);
   print(`Bringing ${from.name} back, and waiting until nothing is degraded.`);
   await fault.end(bed, from, vms);
   const after = await untilWhole(bed);
   await untilNoInstance(from, vms);
   print(`${from.name} is back in the cluster.`);
   const endedMs = Date.now();
-  const onSource = await readDecisions(from, fromClockMs);
+  // A guest may write long before a busy host has opened its network gate, and has logged that.
+  const [onSource, onTarget] = await Promise.all([
+    readDecisions(from, fromClockMs),
+    readDecisions(to, toClockMs),
+  ]);
   const timeOf = (code: string, { name }: WriterVm) => {
     // A host that has only lost its storage remains master, and orders the start itself.
     const ms = onTarget(code, name) ?? (code === "VM_PLACED" ? onSource(code, name) : null);

@@ -1,6 +1,6 @@
 /** Cases for a move with disks (ADR 117). */
 import type { NodeId } from "@quorate/contracts";
-import type { NodeRef } from "../schedule.ts";
+import type { NodeRef, WatchdogSetup } from "../schedule.ts";
 import { LOCAL_DISK } from "../vm/initial-records.ts";
 import type { Generator } from "./generator.ts";
 import { inRounds, type Round } from "./rounds.ts";
@@ -20,14 +20,14 @@ function diskMoveCase(
   name: string,
   about: string,
   play: (round: Round, roles: Roles) => void,
-  withDisks: true | "nfs" = true,
+  { withDisks = true, ...setup }: { withDisks?: true | "nfs"; watchdog?: WatchdogSetup } = {},
 ): Generator {
   return inRounds({
     name: `disk-move-${name}`,
     about,
     tokens: ROUND_TOKENS,
     vms: 1,
-    setup: { vmRecords: { [VM]: LOCAL_DISK } },
+    setup: { vmRecords: { [VM]: LOCAL_DISK }, ...setup },
     play(round) {
       round.assignRoles();
       const [source = 1, target = 2] = round.shuffled();
@@ -166,7 +166,16 @@ export const diskMoves: readonly Generator[] = [
       if (round.random.chance(0.5))
         round.crash(at + round.between(-1, 3), round.random.pick([source, round.master]), "all", 0.5);
     },
-    "nfs",
+    { withDisks: "nfs" },
+  ),
+  diskMoveCase(
+    "nfs-watchdog",
+    "A VM moves onto NFS and on from there between hosts with watchdogs, whose failover-actuator may crash. The guest is not restarted.",
+    (round, { target, during }) => {
+      if (round.random.chance(0.5)) round.crash(during(), target, "actuator", 0.05);
+      round.expectStarts(AT, ROUND_TOKENS - 0.1, 0, [VM]);
+    },
+    { withDisks: "nfs", watchdog: { timeoutUs: 5_000_000, expiries: 1 } },
   ),
   diskMoveCase(
     "faults",

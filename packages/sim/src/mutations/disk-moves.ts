@@ -42,6 +42,12 @@ export const DISK_MOVE_GUARDS = guards({
     edits: edit(HOST, ", wasUngated: true as const", ""),
     attempts: [seedsOf("disk-move-nfs", 20)],
   },
+  "no-watchdog-for-arriving-disks": {
+    rule: "The target of a move onto NFS does not wait for a watchdog that nothing arms.",
+    edits: edit(`${VM}/agent/instances.ts`, "{ ...record, storage }", "record"),
+    breaks: "liveness",
+    attempts: [seedsOf("disk-move-nfs-watchdog", 5)],
+  },
   "claim-keeps-the-files": {
     rule: "The write that stores the claim also stores that the files are the VM's disks.",
     edits: edit(`${VM}/agent/instances.ts`, "    keepArrivedDisks(facts, order.placement);\n", ""),

@@ -221,6 +221,14 @@ describe("the copy of a medium", () => {
   }
   const newAddress = () => newMigrationRelay("").loopback;
 
+  it("is not reused while the move that has brought it may still fail", async () => {
+    const checksum = async () => (await files.place(join(directory, "a.iso"), 512, [])).sha256;
+    await sh("truncate -s 512 a.iso; ln a.iso .quorate-move-1_1-0");
+    expect(await checksum()).toBeUndefined();
+    await sh("mv .quorate-move-1_1-0 other.iso");
+    expect(await checksum()).toHaveLength(64);
+  });
+
   it("reads a floppy that a guest has open for writing", async () => {
     const guest = spawn("qemu-io", ["--image-opts", "driver=qcow2,file.filename=top"], { cwd: directory });
     onTestFinished(() => void guest.kill());

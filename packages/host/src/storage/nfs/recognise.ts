@@ -57,7 +57,7 @@ async function survey(
   shell: HostShell,
   images: readonly HostImage[],
   number: number,
-  { otherFiles = [], marksOnly = false }: RecogniseOptions,
+  { otherFiles = [], marksOnly = false, areImagesNew = false }: RecogniseOptions,
 ): Promise<Recognition> {
   const paths = [...images.map(({ path }) => path), ...otherFiles];
   const [mountinfo = "", mountstats = "", settings = "", ...realPaths] = splitSurvey(
@@ -84,6 +84,7 @@ async function survey(
   const hasLocks = exportsOf(marks).some(({ version }) => version !== "3");
   const firewall = await firewallRemedy(shell.context, { isBeforeStart: true });
   const needs = [...settingWarnings(settings, hasLocks, shell.isInContainer), firewall ?? []].flat();
+  if (areImagesNew) return needs.length === 0 ? { marks, warnings } : { marks: [], warnings: needs };
   for (const image of images) {
     const nfsExport = exportOf(marks, image.path);
     if (nfsExport === undefined) continue;

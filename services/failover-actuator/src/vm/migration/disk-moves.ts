@@ -8,7 +8,6 @@ import {
   QuorateError,
   quotedForShell,
   type SourceFiles,
-  type TargetPlace,
   type VmId,
   type VmRecord,
   refuseInDoubt,
@@ -45,14 +44,16 @@ export class DiskMoves {
   }
 
   serve(): BusSubscription[] {
-    const { bus, storage, copies } = this.#options;
+    const { bus, files, definitions, storage, copies } = this.#options;
     return [
       bus.serve(SERVICE, "machine-source-files", ({ vm }) => this.#survey(vm)),
       bus.serve(SERVICE, "machine-target-places", async ({ paths }) => ({
-        places: await Promise.all(paths.map(({ path, mediumBytes }) => this.#place(path, mediumBytes))),
+        places: await Promise.all(
+          paths.map(({ path, mediumBytes }) => files.place(path, mediumBytes, definitions.sharedMounts)),
+        ),
       })),
       bus.serve(SERVICE, "machine-target-exports", async (asked) => {
-        const { xml, warnings } = await storage.recognise(asked.xml, { marksOnly: true });
+        const { xml, warnings } = await storage.recognise(asked.xml, { areImagesNew: true });
         return { marks: nfsMarksOf(xml), warnings };
       }),
       ...copies.serve(),
@@ -143,15 +144,6 @@ export class DiskMoves {
         shared.hint,
       );
     await this.#options.files.deleteImages(images);
-  }
-
-  /** A medium that a move has brought is not reused before that move has ended, because its failure deletes the file. */
-  #place(path: string, mediumBytes: number | undefined): Promise<TargetPlace> {
-    const { files, definitions } = this.#options;
-    const isArriving = Object.values(this.#options.host().vms).some(
-      ({ diskArrival }) => diskArrival?.isKept === false && diskArrival.paths.includes(path),
-    );
-    return files.place(path, isArriving ? undefined : mediumBytes, definitions.sharedMounts);
   }
 
   async #survey(vm: VmId, known?: SourceFiles["media"]): Promise<{ files: SourceFiles; definition: string }> {

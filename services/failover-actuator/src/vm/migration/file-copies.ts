@@ -173,12 +173,13 @@ export class FileCopies {
 
   async #receive({ vm, placement, path, relay: order }: RequestBody<typeof SERVICE, "machine-receive-file">) {
     const { files, relayUser, logFailure } = this.#options;
-    const relay = await startTargetRelay(order, relayUser, undefined, FILE_COPY);
+    const { user } = this.#awaited(vm, placement);
+    const relay = await startTargetRelay(order, relayUser, undefined, { ...FILE_COPY, vmUser: user });
     try {
       const server = { address: order.loopback, port: relay.port };
       this.#awaited(vm, placement);
       await files.restrictPort(placement, { ...server, user: relay.user });
-      const { move, user, begun } = this.#awaited(vm, placement);
+      const { move, begun } = this.#awaited(vm, placement);
       // A second copy would not overwrite what the first has written where the source has a hole by now.
       if (begun.has(path) || !createdPaths(move).includes(path)) throw interrupted();
       const ended = new AbortController();

@@ -27,6 +27,8 @@ export interface DisksOrder {
   readonly connections: number;
   /** This process's tools are at both ends, instead of QEMU. The target's is started after its relay, so it may not listen yet. */
   readonly isFileCopy?: true;
+  /** The target's tool may run as this user. */
+  readonly vmUser?: number;
   readonly bandwidthMibPerS?: number | undefined;
 }
 
@@ -68,11 +70,12 @@ export function startTargetRelay(
   vmNumber?: number,
   disks?: DisksOrder,
 ): Promise<Relay> {
+  const toolUsers = [ownUser(), ...(disks?.vmUser === undefined ? [] : [only(disks.vmUser)])];
   return start({
     ...relay,
     role: "target",
     ports: MIGRATION_PORTS,
-    users: disks?.isFileCopy === true ? [ownUser()] : qemuUsers(),
+    users: disks?.isFileCopy === true ? toolUsers : qemuUsers(),
     account,
     vmNumber,
     disks,
