@@ -52,6 +52,19 @@ describe("the watchdog of a host", () => {
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ vm: "a", watchdogOnTime: true }]);
   });
 
+  it("is armed for an ungated instance that has migrated here, although the VM's definition is gated", () => {
+    const bench = new HostBench([], 1, WATCHDOG_US);
+    bench.run(1_200_000);
+    bench.assign([{ kind: "incoming", vm: "a", placement: OURS, from: 2, record: recordAt(OLD) }]);
+    bench.run(300_000);
+    bench.copies = [{ vm: "a", state: "incoming-complete" }];
+    bench.input({ kind: "changed" });
+    bench.run(300_000);
+    bench.assign([order({ placement: OLD, released: { to: OURS, ranWith: "older", wasUngated: true } })]);
+    bench.run(300_000);
+    expect(saved(bench)).toMatchObject({ watchdogUs: WATCHDOG_US, started: { gated: false } });
+  });
+
   it.each([
     ["is gated", {}],
     ["has a local disk", { gated: false, storage: "local" as const }],

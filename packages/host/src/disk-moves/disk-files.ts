@@ -25,6 +25,7 @@ import {
   copyHint,
   imageNameOf,
   localFilesOf,
+  mediumObstacle,
   type Obstacle,
   openEndsOf,
   type RunningFiles,
@@ -109,17 +110,20 @@ export class DiskFiles {
       files.images.push({ ...image, fileId, ...sizes });
     }
     for (const medium of obstacles.length === 0 ? media : []) {
+      if ((await this.findSame(medium.from, [medium.from])) !== null)
+        files.media.push({ ...medium, ...(await this.#measureMedium(medium.from, known)) });
       // A stopped VM has no use for a medium that is gone. If it must have one, the target's offer says so.
-      if (live === null && (await this.findSame(medium.from, [medium.from])) === null) continue;
-      const [size, mode = ""] = (await this.#run(["stat", "-L", "-c", "%s %a", "--", medium.from])).split(
-        " ",
-      );
-      const [sizeBytes, isPublic] = [Number(size), (parseInt(mode, 8) & constants.S_IROTH) !== 0];
-      const same = known.find((each) => each.from === medium.from && each.sizeBytes === sizeBytes);
-      const sha256 = same?.sha256 ?? (await this.#shell(CHECKSUM, medium.from)).slice(0, 64);
-      files.media.push({ ...medium, sizeBytes, sha256, ...(isPublic && { isPublic }) });
+      else if (live !== null) obstacles.push(mediumObstacle(vm, medium, "was deleted"));
     }
     return files;
+  }
+
+  async #measureMedium(path: string, known: SourceFiles["media"]) {
+    const [size, mode = ""] = (await this.#run(["stat", "-L", "-c", "%s %a", "--", path])).split(" ");
+    const [sizeBytes, isPublic] = [Number(size), (parseInt(mode, 8) & constants.S_IROTH) !== 0];
+    const same = known.find((each) => each.from === path && each.sizeBytes === sizeBytes);
+    const sha256 = same?.sha256 ?? (await this.#shell(CHECKSUM, path)).slice(0, 64);
+    return { sizeBytes, sha256, ...(isPublic && { isPublic }) };
   }
 
   /** The backing files of a domain's disks that only the images' headers name. */

@@ -73,13 +73,23 @@ export function localFilesOf({ vm, live, definition, sharedMounts }: RunningFile
     const isWritten =
       live !== null && attribute(element, "device") === "floppy" && child(element, "readonly") === null;
     if (isAlone && !isWritten && attribute(element, "type") === "file") files.media.push({ target, from });
-    else
-      files.obstacles.push({
-        why: `the medium in ${target} (${from}) ${isWritten ? "is writable" : "is a device, or may have a backing file"}`,
-        hint: `Eject or detach it on the VM's host: virsh change-media ${quotedForShell(vm)} ${target} --eject`,
-      });
+    else {
+      const problem = isWritten ? "is writable" : "is a device, or may have a backing file";
+      files.obstacles.push(mediumObstacle(vm, { target, from }, problem));
+    }
   }
   return files;
+}
+
+export function mediumObstacle(
+  vm: string,
+  { target, from }: LocalFiles["media"][number],
+  problem: string,
+): Obstacle {
+  return {
+    why: `the medium in ${target} (${from}) ${problem}`,
+    hint: `Eject or detach it on the VM's host: virsh change-media ${quotedForShell(vm)} ${target} --eject`,
+  };
 }
 
 function formatOf(disk: Element | null): string {

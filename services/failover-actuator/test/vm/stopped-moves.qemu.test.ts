@@ -102,9 +102,12 @@ describe("the source of a stopped VM's move", () => {
     expect((await source().survey()).obstacles).toMatchObject([{ hint: expect.stringMatching(/^Delete/) }]);
   });
 
-  it("leaves out a medium that was deleted", async () => {
+  it("leaves out a medium that was deleted, which a running VM must eject first", async () => {
     const disks = disk("top") + disk("gone.iso", { format: "raw", device: "cdrom", target: "hda" });
     expect(await source({ disks }).survey()).toMatchObject({ images: [{}], media: [], obstacles: [] });
+    const xml = domain(VM, disks);
+    const running = await files.survey({ vm: VM, live: xml, definition: xml, sharedMounts: [] });
+    expect(running.obstacles).toMatchObject([{ why: mentioning("deleted"), hint: mentioning("--eject") }]);
   });
 
   it.each([
