@@ -1,4 +1,10 @@
-import { type SourceFiles, type TargetPlace, VM_FEATURES, type VmRecord } from "@quorate/contracts";
+import {
+  type DiskMove,
+  type SourceFiles,
+  type TargetPlace,
+  VM_FEATURES,
+  type VmRecord,
+} from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { addSample, beginHistory, stallOf } from "../src/agent/migration-progress.ts";
@@ -59,6 +65,18 @@ describe("the request for it", () => {
     expect(() => ask({ wanted: "stopped" })).toThrow(mentioning("about to"));
     expect(() => ask({ move: "restart" })).toThrow(mentioning("policy"));
     expect(() => ask({}, {}, [1, 2, 3])).toThrow(mentioning("node 3"));
+  });
+
+  it("is refused for a VM that has moved onto NFS, back to a host that still has its old images", () => {
+    const old = record({ released: { to: null, disks: { from: 2, to: 1, move: {} as DiskMove } } });
+    const back = (records: VmRecord[]) =>
+      diskMoveRequest(
+        { nodes: [1, 2], reports: { 2: { ...emptyReport(2), records } } },
+        { node: 1, record: record({ storage: "shared" }) },
+        { vm: "a", to: 2 },
+      );
+    expect(() => back([old])).toThrow(mentioning("not yet deleted"));
+    expect(back([])).toBeNull();
   });
 
   it("is accepted for a stopped VM with any policy, unless a command holds its disks", () => {

@@ -49,8 +49,11 @@ export function diskMoveRequest(
   request: Omit<VmCommandOf<"move">, "kind">,
 ): DiskMoveRequest | null {
   const { vm, to, withDisks } = request;
-  if (withDisks === undefined || stored === undefined) return null;
+  if (stored === undefined) return null;
   const { node: from, record } = stored;
+  // After a move onto NFS, the VM's return would replace the record that names its old images.
+  if (from !== to && !runsOnLocalDisk(record)) refuseUndeletedFiles(reports[to], vm);
+  if (withDisks === undefined) return null;
   const [name, { directory }] = [quotedForShell(vm), withDisks];
   if (!runsOnLocalDisk(record)) {
     if (directory === undefined) return null;
