@@ -71,11 +71,11 @@ describe.runIf(process.arch === "x64")("a VM with replicated disks", () => {
   it("writes on when the host of its other copy is powered off, and takes the quorum away", async () => {
     const run = async (_: StorageBed, host: EmulatedHost) => {
       const peer = bed.other(host);
-      await bed.disconnect(bed.server, ["cluster"]);
+      await bed.server.run("systemctl stop quorate-witness");
       await peer.run(`until quorate status --json | grep -q '"present": *2'; do sleep 1; done`);
       await peer.shutDown();
       await vm.untilWrites(host, Date.now(), 10);
-      await bed.reconnect(bed.server);
+      await bed.server.run("systemctl start quorate-witness");
       await POWER_CUT.end(bed, peer, [vm]);
       return host;
     };
