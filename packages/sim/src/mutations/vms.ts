@@ -438,8 +438,8 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: RETIRE,
-        find: "facts.movedTo !== null && ranWith",
-        replace: "facts.movedTo === undefined && ranWith",
+        find: "ranWith !== record.definition || ",
+        replace: "",
       },
     ],
     attempts: [seedsOf("changes-migrating-borrower", 10)],
