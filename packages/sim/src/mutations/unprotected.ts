@@ -100,7 +100,11 @@ export const UNPROTECTED = guards({
   },
   "poweroff-shuts-marked-guests-down": {
     rule: "A host without a quorum powers off only after the guests that run on have shut down.",
-    edits: edit(`${VM}/agent/host-stop.ts`, "(leaving.hostStaysUp !== true && !leaving.keepsLocal)", "(false)"),
+    edits: edit(
+      `${VM}/agent/host-stop.ts`,
+      "(leaving.hostStaysUp !== true && !leaving.keepsLocal)",
+      "(false)",
+    ),
     breaks: "liveness",
     attempts: [seedsOf("departure-in-turn", 3, { nodes: 3 })],
   },
