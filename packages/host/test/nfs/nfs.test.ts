@@ -86,6 +86,14 @@ describe("recognising an export", () => {
     expect(found).toEqual({ marks: [], warnings: [expect.stringContaining(word)] });
   });
 
+  it("advises on root_squash only for images that exist on a mount which it refuses", () => {
+    const line = nfsLine({ options: OPTIONS.replace("proto=tcp", "proto=udp") });
+    const host = { mounts: parseMounts(`${ROOT}\n${line}`), pnfs: [], ownAddresses: [] };
+    const images = [{ path: "/srv/vms/a", realPath: "/srv/vms/a", isMedium: false }];
+    expect(classify(images, host, 1234).warnings).toEqual([expect.stringContaining("user 1234")]);
+    expect(classify(images, host, null).warnings).toEqual([expect.not.stringContaining("root_squash")]);
+  });
+
   it("refuses pNFS", () => {
     const statistics = (path: string, layout: string) =>
       `device s:/e mounted on ${path} with fstype nfs4 statvers=1.1\n\tnfsv4:\tbm0=0x1,sessions,pnfs=${layout},lease_time=90\n`;

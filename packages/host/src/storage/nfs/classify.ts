@@ -29,17 +29,22 @@ export interface HostMounts {
 
 /**
  * A medium alone does not mark its export. It is only read and the VM starts without it, so it can stay on the host's
- * mount. `user` is the VM's, and `otherFiles` are the real paths of what it writes besides its disks.
+ * mount. `user` is the VM's, or null if its images are yet to be created. `otherFiles` are the real paths of what it writes
+ * besides its disks.
  */
 export function classify(
   images: readonly ResolvedImage[],
   host: HostMounts,
-  user: number,
+  user: number | null,
   otherFiles: readonly string[] = [],
 ): Recognition {
   const exports = new Map<string, NfsExport>();
   const warnings = new Set<string>();
   const others: string[] = [];
+  const meanwhile =
+    user === null
+      ? ""
+      : `. Until then, if the export has root_squash, give its disks to user ${user} on the server`;
   for (const { path, realPath, isMedium } of images) {
     const mount = mountOf(host.mounts, realPath);
     const isLink = posix.normalize(path) !== realPath;
@@ -48,7 +53,7 @@ export function classify(
     if (!isNfs(mount) || isMedium) continue;
     if (problem !== null)
       warnings.add(
-        `the NFS mount ${mount.path} cannot be cut off for one VM, because ${problem}. Until then, if the export has root_squash, give its disks to user ${user} on the server`,
+        `the NFS mount ${mount.path} cannot be cut off for one VM, because ${problem}${meanwhile}`,
       );
     else if (isLink)
       warnings.add(

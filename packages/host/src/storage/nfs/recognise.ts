@@ -77,7 +77,7 @@ async function survey(
         each.map(({ address }) => address),
       ),
     },
-    vmUser(number),
+    areImagesNew ? null : vmUser(number),
     otherFiles.map((path, index) => realPaths[images.length + index] || path),
   );
   if (marks.length === 0 || marksOnly) return { marks, warnings };
