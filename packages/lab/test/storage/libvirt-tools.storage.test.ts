@@ -18,7 +18,7 @@ const VMS = [NFS, SAN, REPLICATED].map(({ name, disk }) => ({
 /** Debian 12's virtnbdbackup skips block devices, with plain libvirt too. */
 const BACKED_UP = VMS.map(({ vm }) => vm).filter((vm) => vm === "on-nfs" || SUITE !== "bookworm");
 
-/** The disks of a further VM, which uses all three storages. */
+/** The disks of a further VM, which uses all three storages. They bypass the cache, or `vm replicate` would move it. */
 const MIXED = ["/var/lib/libvirt/images/mixed.qcow2", "/srv/vms/mixed.qcow2", "/dev/vms/mixed"] as const;
 const SPARE = ["/srv/vms/spare.qcow2", "/dev/vms/spare"] as const;
 
@@ -145,7 +145,7 @@ virsh snapshot-revert ${vm} off; virsh snapshot-delete ${vm} off`);
     await first.run(
       `lvcreate --zero n --size 128M --name mixed vms; lvcreate --zero n --size 4M --name spare vms; virsh define /dev/stdin
 for disk in ${[...MIXED, ...SPARE].join(" ")}; do
-  qemu-img create -f qcow2 $disk 16M; virt-xml mixed --add-device --disk $disk,bus=virtio,driver.type=qcow2
+  qemu-img create -f qcow2 $disk 16M; virt-xml mixed --add-device --disk $disk,bus=virtio,driver.type=qcow2,cache=none
 done
 quorate vm define --stopped --domain mixed; until virsh domblklist mixed | grep quorate-storage; do sleep 1; done
 virsh snapshot-create-as mixed all; virsh snapshot-delete mixed all
