@@ -1,5 +1,5 @@
 /** Predicates for placements and records. Their schemas and their order are in `contracts`. */
-import { MOVE_HOLD, type NodeId, type PlacementName, type VmRecord } from "@quorate/contracts";
+import { MOVE_HOLD_ID, type NodeId, type PlacementName, type VmRecord } from "@quorate/contracts";
 
 export const FIRST_PLACEMENT: PlacementName = { term: 0, number: 0 };
 
@@ -66,7 +66,7 @@ export function wantsInstance(record: VmRecord, owner: NodeId, placement: Placem
 
 /** Whether the instance has no guest, and holds the disks of a stopped VM for their move. */
 export function isHeldForMove(record: VmRecord | null | undefined): boolean {
-  return record?.started?.hold === MOVE_HOLD;
+  return record?.started?.hold === MOVE_HOLD_ID;
 }
 
 /** Whether `vm release` has given the VM back to libvirt, and the process that it had then may still exist. */

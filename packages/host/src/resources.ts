@@ -62,5 +62,6 @@ export { withoutAttachedDevices } from "./persistent/attached-devices.ts";
 export { GateMonitor, type MissingGate, type MonitoredState } from "./gate-monitor/gate-monitor.ts";
 
 // Moves with disks.
-export { DiskFiles } from "./disk-moves/disk-files.ts";
+export { MoveSource } from "./disk-moves/move-source.ts";
+export { MoveTarget } from "./disk-moves/move-target.ts";
 export { imageNameOf, localFilesOf, nfsMarksOf, withMovedFiles } from "./disk-moves/moved-definitions.ts";

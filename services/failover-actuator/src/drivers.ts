@@ -27,7 +27,8 @@ import type {
 } from "@quorate/host";
 import type {
   DaemonTest,
-  DiskFiles,
+  MoveSource,
+  MoveTarget,
   DiskHolds,
   DiskPresence,
   FirmwareDisk,
@@ -53,7 +54,8 @@ export interface VmDrivers {
   startGuard(): StartGuard;
   qemuImgWrapper(): QemuImgWrapper;
   diskPresence(): DiskPresence;
-  diskFiles(): DiskFiles;
+  moveSource(): MoveSource;
+  moveTarget(): MoveTarget;
   powerDevice(config: PowerDeviceConfig): PowerDevice;
   storageProbe(): StorageProbe;
   /** By the name of the kind of storage. The caller adds the driver for replicated disks, which needs the cluster. */

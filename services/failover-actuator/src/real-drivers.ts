@@ -27,7 +27,8 @@ import {
 } from "@quorate/host";
 import {
   createDaemonTest,
-  DiskFiles,
+  MoveSource,
+  MoveTarget,
   DiskHolds,
   DiskPresence,
   FirmwareDisk,
@@ -84,7 +85,8 @@ export function createRealDrivers(
       daemonTest: ({ hypervisor }) => createDaemonTest(context, hypervisor),
       startGuard: () => new StartGuard(context, options),
       qemuImgWrapper: () => new QemuImgWrapper(context, options),
-      diskFiles: () => new DiskFiles(context),
+      moveSource: () => new MoveSource(context),
+      moveTarget: () => new MoveTarget(context),
       diskPresence: () => new DiskPresence(context),
       storageProbe: () => createRealStorageProbe(context),
       storage: (cluster) => createStorageDrivers({ host: context, ...cluster }),

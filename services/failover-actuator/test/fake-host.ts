@@ -26,7 +26,8 @@ import {
   FakeTables,
 } from "@quorate/host/fakes";
 import {
-  DiskFiles,
+  MoveSource,
+  MoveTarget,
   DiskHolds,
   DiskPresence,
   FirmwareDisk,
@@ -103,7 +104,8 @@ export class FakeHost {
         watchdog: () => createFakeWatchdog(new FakeWatchdogDevice()),
         firmwareDisk: () => new FirmwareDisk({ nowUs: monotonicUs }, "/nonexistent"),
         qemuImgWrapper: () => new QemuImgWrapper(context, { runDir: "/run", root: this.#root }),
-        diskFiles: () => new DiskFiles(context),
+        moveSource: () => new MoveSource(context),
+        moveTarget: () => new MoveTarget(context),
         diskPresence: () => new DiskPresence(context),
         daemonTest: () => async () => ({ outcome: "runs", failures: {} }) as const,
         startGuard: () => new StartGuard(context, { stateDir: "/state", runDir: "/run", root: this.#root }),

@@ -53,7 +53,7 @@ export type MovedFiles = Pick<DiskMove, "images" | "media"> & {
 };
 
 /** The id of the hold under which a stopped VM is moved. It is never a record's `hold`, so it ends with the move. */
-export const MOVE_HOLD = "00000000-0000-0000-0000-000000000000";
+export const MOVE_HOLD_ID = "00000000-0000-0000-0000-000000000000";
 
 /** The paths of the files that the move creates on its target. */
 export function createdPaths({ images, media }: MovedFiles): string[] {
@@ -72,9 +72,9 @@ export function dataMibOf({ images, media }: MovedFiles): number {
 export const SourceFilesSchema = z.object({
   images: z.array(SourceImageSchema),
   media: z.array(SourceMediumSchema),
-  /** What the move cannot carry. `why` is a clause. Without `needsNoStart`, the hint is for a running VM. */
+  /** What the move cannot carry. `why` is a clause. Without `worksWhileStopped`, the hint is for a running VM. */
   obstacles: z.array(
-    z.object({ why: z.string(), hint: z.string(), needsNoStart: z.literal(true).optional() }),
+    z.object({ why: z.string(), hint: z.string(), worksWhileStopped: z.literal(true).optional() }),
   ),
 });
 export type SourceFiles = z.infer<typeof SourceFilesSchema>;

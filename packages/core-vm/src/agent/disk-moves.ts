@@ -7,7 +7,7 @@ import {
   type DiskArrival,
   type DiskMove,
   isSameJson,
-  MOVE_HOLD,
+  MOVE_HOLD_ID,
   type PlacementName,
   quotedForShell,
   type VmOrder,
@@ -90,7 +90,7 @@ export function withArrivedDisks({ state }: VmContext, record: VmRecord): VmReco
   const { definition, storages, nfs, isStopped } = disks.move;
   // The instance that has arrived has no guest, and the VM has no memory on this host that it could claim.
   const held = isStopped && {
-    started: { definition: definition.to, gated: record.gated, hold: MOVE_HOLD },
+    started: { definition: definition.to, gated: record.gated, hold: MOVE_HOLD_ID },
     lastRun: { node: disks.to, withMib: 0 },
   };
   const moved = { ...rest, ...held, disksLeft: [...earlier, { node: disks.from, to }] };

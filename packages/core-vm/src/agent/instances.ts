@@ -2,7 +2,7 @@ import {
   assertNever,
   comparePlacements,
   compareRecords,
-  MOVE_HOLD,
+  MOVE_HOLD_ID,
   type PlacementName,
   type VmId,
   type VmOrder,
@@ -259,7 +259,7 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   const hold = (ordered.hold ?? record.hold)?.id;
   const started = facts.instance === null ? { ...fresh, ...(hold !== undefined && { hold }) } : arrived;
   // Only the master's request keeps such a hold, so that none is left when the move has ended.
-  if (record.hold?.id === MOVE_HOLD) delete record.hold;
+  if (record.hold?.id === MOVE_HOLD_ID) delete record.hold;
   // Neither does one for a tool that has given up since.
   if (ordered.onlyByTool === true && record.wanted !== "running") record.onlyByTool = true;
   const guarantee = shorterGuarantee(own?.watchdogUs, ordered.watchdogUs);

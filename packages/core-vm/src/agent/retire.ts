@@ -126,14 +126,14 @@ export function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
   const removed = record.started?.removed;
   // A migration gives an adopted VM a process that the gates hold, but takes every device along.
   const keepsUngated = record.started?.gated === false && !isAdoptedProcess(record);
-  const isChanged =
+  const differsFromRecord =
     facts.movedTo !== null && (ranWith !== record.definition || (keepsUngated && record.gated));
   const sent = facts.movedTo === null ? undefined : facts.sentDisks;
   const released = {
     to: facts.movedTo,
     ...(sent && { disks: { from: context.state.config.node, ...sent } }),
-    ...(isChanged ? { ranWith, ...(removed && { removed }) } : {}),
-    ...(isChanged && keepsUngated && { wasUngated: true as const }),
+    ...(differsFromRecord ? { ranWith, ...(removed && { removed }) } : {}),
+    ...(differsFromRecord && keepsUngated && { wasUngated: true as const }),
   };
   facts.record = {
     ...markedForRelease(context.state, facts, record),

@@ -1,5 +1,5 @@
 /** The master's part in a move with disks (ADR 117). */
-import { MOVE_HOLD, type NodeId, type VmOrder, type VmRecord } from "@quorate/contracts";
+import { MOVE_HOLD_ID, type NodeId, type VmOrder, type VmRecord } from "@quorate/contracts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { desiredOf } from "../desired.ts";
 import { isHeldForMove, samePlacement } from "../placement.ts";
@@ -20,10 +20,10 @@ export function withDisksAlong({ node, record }: StoredRecord): StoredRecord {
 export function withMoveHold(context: RelocatorContext, { vm, state }: VmEntry, record: VmRecord): VmRecord {
   const node = newestRecord(context, vm)?.node;
   const isAsked = context.masterState.moves[vm]?.disks?.isStopped === true;
-  const isUndone = record.released?.disks !== undefined;
-  if (!isAsked && !isUndone && !(state.name === "migrating" && isHeldForMove(record))) return record;
+  const hasReleasedDisks = record.released?.disks !== undefined;
+  if (!isAsked && !hasReleasedDisks && !(state.name === "migrating" && isHeldForMove(record))) return record;
   if (node === undefined || record.wanted !== "stopped" || record.hold !== undefined) return record;
-  return { ...record, hold: { id: MOVE_HOLD, node } };
+  return { ...record, hold: { id: MOVE_HOLD_ID, node } };
 }
 
 /** Whether a stopped VM's move must end for a later command. No guest would correct a definition with the source's paths. */

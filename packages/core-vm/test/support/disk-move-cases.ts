@@ -2,7 +2,7 @@
 import {
   type DesiredVm,
   type DiskMove,
-  MOVE_HOLD,
+  MOVE_HOLD_ID,
   type PlacementName,
   type VmInventory,
   type VmOrder,
@@ -137,7 +137,7 @@ function askedToMoveStopped(): MasterBench {
 /** Node 2 reports the hold that it was ordered, with this change of its record. */
 function reportHold(master: MasterBench, change: Partial<VmRecord> = {}): MasterBench {
   const { placement } = master.state.masterState?.table["a"] ?? { placement: OLD };
-  const started = { definition: "a", gated: false, hold: MOVE_HOLD };
+  const started = { definition: "a", gated: false, hold: MOVE_HOLD_ID };
   const records = [record({ ...STOPPED, placement, started, ...change })];
   master.hosts.set(2, { copies: [instance({ placement })], records, change: {} });
   master.advance([1, 2, 3]);
@@ -145,7 +145,7 @@ function reportHold(master: MasterBench, change: Partial<VmRecord> = {}): Master
 }
 
 function heldSource(): HostBench {
-  const held = { ...recordAt(OURS), ...STOPPED, hold: { id: MOVE_HOLD, node: 1 } };
+  const held = { ...recordAt(OURS), ...STOPPED, hold: { id: MOVE_HOLD_ID, node: 1 } };
   const bench = ordered(idleHost(), { ...run(), record: held } as VmOrder);
   bench.held.add("migrate-instance");
   return bench;
@@ -278,7 +278,7 @@ export const CASES: Record<string, () => boolean> = {
     () => {
       const master = askedToMoveStopped();
       const order = master.orderTo(2);
-      const isHold = order?.kind === "run" && order.record.hold?.id === MOVE_HOLD;
+      const isHold = order?.kind === "run" && order.record.hold?.id === MOVE_HOLD_ID;
       return isHold && master.orderTo(3) === undefined && reportHold(master).orderTo(3)?.kind === "incoming";
     },
   "that hold is stored only as the instance's, and ends with the request": () => {
@@ -286,7 +286,7 @@ export const CASES: Record<string, () => boolean> = {
     const master = askedToMoveStopped();
     master.input({ kind: "cancel-move", vm: "a" });
     return (
-      hold === undefined && started?.hold === MOVE_HOLD && reportHold(master).orderTo(2)?.kind === "stop"
+      hold === undefined && started?.hold === MOVE_HOLD_ID && reportHold(master).orderTo(2)?.kind === "stop"
     );
   },
   "Quorate copies only the images of a held VM, and libvirt only those of a guest": () =>
@@ -296,7 +296,7 @@ export const CASES: Record<string, () => boolean> = {
   "the target claims a stopped VM as a hold": () => {
     const released = { to: TARGET, disks: { from: 2, to: 1, move: STOPPED_MOVE } };
     const claim = { ...CLAIM, record: { ...recordAt(OURS), ...STOPPED, released } };
-    return storedBy(ordered(completeTarget(), claim)).records[0]?.started?.hold === MOVE_HOLD;
+    return storedBy(ordered(completeTarget(), claim)).records[0]?.started?.hold === MOVE_HOLD_ID;
   },
   "the source of a stopped VM takes the disks back with a hold, once the target has deleted its files":
     () => {
@@ -309,7 +309,7 @@ export const CASES: Record<string, () => boolean> = {
       master.hosts.set(3, { copies: [], records: [], change: {} });
       master.advance([1, 2, 3]);
       const order = master.orderTo(2);
-      const isHold = order?.kind === "run" && order.record.hold?.id === MOVE_HOLD;
+      const isHold = order?.kind === "run" && order.record.hold?.id === MOVE_HOLD_ID;
       return !wasEarly && isHold && reportHold(master).orderTo(2)?.kind === "stop";
     },
   "a start, a hold or a new definition ends the move of a stopped VM": () => {

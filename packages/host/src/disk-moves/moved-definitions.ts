@@ -157,7 +157,7 @@ function obstacleOf(vm: string, disk: VmDisk, type: string): Obstacle | null {
     return {
       why: `it has persistent memory (${source}), which libvirt does not copy`,
       hint: "Remove that device from its definition.",
-      needsNoStart: true,
+      worksWhileStopped: true,
     };
   return type === "file"
     ? null

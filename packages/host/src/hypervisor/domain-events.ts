@@ -3,6 +3,7 @@ import { createInterface } from "node:readline";
 import type { HostContext } from "../tools/host-context.ts";
 import { GuestEventLog } from "./guest-event-log.ts";
 import { toolCommand, toolEnvironment } from "../tools/run-tool.ts";
+import { DIE_WITH_PARENT } from "../tools/setpriv.ts";
 import { connectArguments, type VirshOptions } from "./virsh.ts";
 
 const RESTART_FIRST_MS = 500;
@@ -85,14 +86,7 @@ export class DomainEvents {
     // until the next event. The echoed line shows that virsh is connected, and prompts listeners to poll for the events
     // that they missed before.
     const virsh = ["virsh", ...connectArguments(this.#options), "echo listening; event --all --loop"];
-    const [file, rest] = toolCommand(this.#context, [
-      "setpriv",
-      "--pdeathsig",
-      "KILL",
-      "stdbuf",
-      "-oL",
-      ...virsh,
-    ]);
+    const [file, rest] = toolCommand(this.#context, [...DIE_WITH_PARENT, "stdbuf", "-oL", ...virsh]);
     const child = spawn(file, rest, { stdio: ["ignore", "pipe", "ignore"], env: toolEnvironment() });
     this.#child = child;
     createInterface({ input: child.stdout }).on("line", (line) => {

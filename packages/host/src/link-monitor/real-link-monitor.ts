@@ -4,6 +4,7 @@ import { createInterface } from "node:readline";
 import { poll } from "@quorate/contracts/jobs";
 import type { HostContext } from "../tools/host-context.ts";
 import { toolCommand, toolEnvironment, toolFailed, toolMissing } from "../tools/run-tool.ts";
+import { DIE_WITH_PARENT } from "../tools/setpriv.ts";
 import type { LinkEvent, LinkMonitor } from "./link-monitor.ts";
 import { parseLinkEvent } from "./parse-link-event.ts";
 
@@ -55,7 +56,7 @@ class RealLinkMonitor implements LinkMonitor {
   async #spawn(): Promise<void> {
     // `ip monitor` does not read its standard input, so without setpriv it would not notice our exit until the next
     // event.
-    const command = ["setpriv", "--pdeathsig", "KILL", "ip", "-o", "monitor", "address", "link"];
+    const command = [...DIE_WITH_PARENT, "ip", "-o", "monitor", "address", "link"];
     const [file, rest] = toolCommand(this.#context, command);
     const child = spawn(file, rest, { stdio: ["ignore", "pipe", "ignore"], env: toolEnvironment() });
     this.#child = child;

@@ -2,6 +2,7 @@ import { libvirtAccount } from "../hypervisor/libvirt-account.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { inHostMounts } from "../tools/host-mounts.ts";
 import { runTool } from "../tools/run-tool.ts";
+import { asUser } from "../tools/setpriv.ts";
 import type { Requirement } from "./types.ts";
 import { driverKey, type EmulatorFacts, platformKey } from "./verdicts.ts";
 
@@ -24,7 +25,8 @@ export async function readBlockDrivers(
     const { user, group } = libvirtAccount();
     const drive = `if=none,readonly=on,driver=${each.name}`;
     const command = [
-      ...["setpriv", `--reuid=${user}`, `--regid=${group}`, "--clear-groups", emulator],
+      ...asUser(user, group),
+      emulator,
       ...["-machine", "none", "-nodefaults", "-no-user-config", "-display", "none", "-drive", drive],
     ];
     const result = await runTool(inHostMounts(context), command, {

@@ -5,6 +5,7 @@ import { z } from "zod";
 import type { HostContext } from "../tools/host-context.ts";
 import { inHostMounts } from "../tools/host-mounts.ts";
 import { runTool, type ToolResult } from "../tools/run-tool.ts";
+import { asUser } from "../tools/setpriv.ts";
 
 export interface ImageFile {
   readonly path: string;
@@ -137,9 +138,8 @@ export class ImageFiles {
     const options = { timeoutMs: TIMEOUT_MS, outputLimitBytes: 2 ** 24, isLowPriority: true as const };
     const asRoot = await runTool(this.#context, command, options);
     if (!asRoot.errorOutput.includes("Permission denied")) return asRoot;
-    const user = ["setpriv", `--reuid=${this.#user}`, `--regid=${this.#user}`, "--clear-groups"];
-    const asUser = await runTool(this.#context, [...user, ...command], options);
-    return asUser.exitCode === 0 || asUser.output.length > asRoot.output.length ? asUser : asRoot;
+    const asVm = await runTool(this.#context, [...asUser(this.#user), ...command], options);
+    return asVm.exitCode === 0 || asVm.output.length > asRoot.output.length ? asVm : asRoot;
   }
 }
 

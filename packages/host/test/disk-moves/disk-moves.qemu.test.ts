@@ -3,7 +3,7 @@ import { createdPaths, type MovedFiles } from "@quorate/contracts";
 import { mentioning, until } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { createRealHypervisor, type Hypervisor } from "../../src/index.ts";
-import { DiskFiles, imageNameOf, withMovedFiles } from "../../src/resources.ts";
+import { imageNameOf, MoveSource, MoveTarget, withMovedFiles } from "../../src/resources.ts";
 import { runTool, runToolOrThrow } from "../../src/tools/run-tool.ts";
 import { definitionOf, prepared } from "../hypervisor/hypervisor-suite.ts";
 import { connect, type OwnLibvirtd, startLibvirtd } from "../hypervisor/isolated-libvirtd.ts";
@@ -33,7 +33,7 @@ describe("a move with disks", { timeout: 240_000 }, () => {
 
   async function survey() {
     const live = (await hypervisor.live(["a"]))[0]?.xml ?? null;
-    return await new DiskFiles(own.context).survey({
+    return await new MoveSource(own.context).survey({
       vm: "a",
       live,
       definition: DEFINITION,
@@ -50,17 +50,17 @@ describe("a move with disks", { timeout: 240_000 }, () => {
     };
   }
 
-  const create = (files: MovedFiles) => new DiskFiles(away.context).create(PLACEMENT, files, 0);
+  const create = (files: MovedFiles) => new MoveTarget(away.context).create(PLACEMENT, files, 0);
 
   async function copy(files: MovedFiles, name: string, path: string): Promise<void> {
     const ended = new AbortController();
     const server = { address: AWAY, port: 49_201, signal: ended.signal };
-    const served = new DiskFiles(away.context).serve(PLACEMENT, files, path, 0, server).catch(() => null);
+    const served = new MoveTarget(away.context).serve(PLACEMENT, files, path, 0, server).catch(() => null);
     try {
       await until("the server", async () => (await on(away, "ss -Hltn sport 49201")) !== "", {
         timeoutMs: 60_000,
       });
-      await new DiskFiles(own.context).send(
+      await new MoveSource(own.context).send(
         { name, isMedium: files.media.some(({ to }) => to === path) },
         server,
         () => {},
@@ -69,10 +69,10 @@ describe("a move with disks", { timeout: 240_000 }, () => {
       ended.abort();
       await served;
     }
-    await new DiskFiles(away.context).publishMedium(PLACEMENT, files, path, 0);
+    await new MoveTarget(away.context).publishMedium(PLACEMENT, files, path, 0);
   }
   const settle = (files: MovedFiles, isKept: boolean) =>
-    new DiskFiles(away.context).settle({ placement: PLACEMENT, paths: createdPaths(files), isKept });
+    new MoveTarget(away.context).settle({ placement: PLACEMENT, paths: createdPaths(files), isKept });
 
   beforeAll(async () => {
     [own, away] = await Promise.all([startLibvirtd(), startLibvirtd()]);
@@ -139,7 +139,7 @@ describe("a move with disks", { timeout: 240_000 }, () => {
     expect(withMovedFiles(DEFINITION, files)).not.toContain(IMAGES);
 
     await on(own, "cp raw other; mv other raw");
-    await new DiskFiles(own.context).deleteImages(files.images);
+    await new MoveSource(own.context).deleteImages(files.images);
     expect(await listOn(own)).toEqual(["base", "raw", "seed"]);
   });
 
@@ -181,9 +181,9 @@ describe("a move with disks", { timeout: 240_000 }, () => {
     await hypervisor.start("a", prepared("a", 1, DISKS));
     const files = await plan();
     await on(away, "echo mine >raw");
-    const place = await new DiskFiles(away.context).place(`${OTHER}/raw`, 5, []);
+    const place = await new MoveTarget(away.context).place(`${OTHER}/raw`, 5, []);
     expect(place).toMatchObject({ exists: true, sha256: expect.any(String), fileSystem: { kind: "memory" } });
-    expect(await new DiskFiles(away.context).place(`${OTHER}/raw/a`, 5, [])).toMatchObject({
+    expect(await new MoveTarget(away.context).place(`${OTHER}/raw/a`, 5, [])).toMatchObject({
       exists: false,
       fileSystem: null,
     });
@@ -194,7 +194,7 @@ describe("a move with disks", { timeout: 240_000 }, () => {
   });
 
   it("lets only one user reach the port for the disks, until the move is settled", async () => {
-    const files = new DiskFiles(away.context);
+    const files = new MoveTarget(away.context);
     const serve = "qemu-nbd --fork --persistent -r -f raw -b 127.9.9.9 -p 49200 null-co:// >/dev/null 2>&1";
     await runToolOrThrow(away.insideContext, ["sh", "-c", serve], { timeoutMs: 60_000 });
     const reaches = async (user: number) =>

@@ -4,7 +4,7 @@ import {
   isLeftUnprotected,
   keptNetworksOf,
   MARK_CAUSE_TEXTS,
-  MOVE_HOLD,
+  MOVE_HOLD_ID,
   newestRecordOf,
   type NodeId,
   quotedForShell,
@@ -83,7 +83,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     );
     const isHold = record.started?.hold !== undefined;
     const heldOn =
-      record.hold?.node ?? (isHold && record.started?.hold !== MOVE_HOLD ? stored.node : undefined);
+      record.hold?.node ?? (isHold && record.started?.hold !== MOVE_HOLD_ID ? stored.node : undefined);
     const state = states.of(
       vm,
       node,

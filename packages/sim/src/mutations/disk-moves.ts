@@ -114,12 +114,16 @@ export const DISK_MOVE_GUARDS = guards({
   },
   "stopped-vm-is-held-for-its-move": {
     rule: "The order with which a stopped VM's move begins names a hold, so that no guest is started.",
-    edits: edit(MASTER, "{ ...record, hold: { id: MOVE_HOLD, node } }", '{ ...record, wanted: "running" }'),
+    edits: edit(
+      MASTER,
+      "{ ...record, hold: { id: MOVE_HOLD_ID, node } }",
+      '{ ...record, wanted: "running" }',
+    ),
     attempts,
   },
   "hold-ends-with-the-move": {
     rule: "The hold of a move is not stored as the VM's desired state, where nobody would end it.",
-    edits: edit(`${VM}/agent/instances.ts`, "record.hold?.id === MOVE_HOLD", "false"),
+    edits: edit(`${VM}/agent/instances.ts`, "record.hold?.id === MOVE_HOLD_ID", "false"),
     attempts,
   },
   "stopped-vm-arrives-as-a-hold": {
@@ -134,7 +138,7 @@ export const DISK_MOVE_GUARDS = guards({
   },
   "failed-stopped-move-ends": {
     rule: "The source of a stopped VM claims it again if the target has given its files up after the hand-over.",
-    edits: edit(MASTER, " && !isUndone", ""),
+    edits: edit(MASTER, " && !hasReleasedDisks", ""),
     attempts,
   },
   "stopped-vm-waits-for-the-target": {

@@ -1,5 +1,5 @@
 /** Simulates a live migration in libvirt's phases. It goes on if a failover-actuator dies, but loses its tunnel. */
-import { MOVE_HOLD } from "@quorate/contracts";
+import { MOVE_HOLD_ID } from "@quorate/contracts";
 import type { InheritedMigration, VmOutcome, VmStep } from "@quorate/core-vm";
 import type { LoopProcess } from "../processes/loop-process.ts";
 import { failed, type Hypervisor, startGuestWrites } from "./hypervisor.ts";
@@ -55,7 +55,7 @@ function copyStopped(
       state: "incoming-complete",
       execution: null,
       migration: null,
-      hold: MOVE_HOLD,
+      hold: MOVE_HOLD_ID,
       image,
     });
     other.actuator.vmsChanged();

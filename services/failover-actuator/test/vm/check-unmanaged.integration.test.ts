@@ -1,4 +1,4 @@
-import { DiskFiles } from "@quorate/host/resources";
+import { MoveSource, MoveTarget } from "@quorate/host/resources";
 import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { DISK_BYTES, MemoryDrbd } from "./support/memory-drbd.ts";
@@ -31,12 +31,12 @@ beforeEach(async () => {
   const guest = { name: "vm1", uuid: uuidOf(1), xml: XML, state: "running", answersShutdown: true } as const;
   source.libvirt.guests.set("vm1", { ...guest });
   const image = { target: "vda", from: PATH, format: "qcow2", fileId: "1" } as const;
-  vi.spyOn(DiskFiles.prototype, "survey").mockResolvedValue({
+  vi.spyOn(MoveSource.prototype, "survey").mockResolvedValue({
     images: [{ ...image, sizeBytes: DISK_BYTES, usedBytes: DISK_BYTES }],
     media: [],
     obstacles: [],
   });
-  vi.spyOn(DiskFiles.prototype, "place").mockResolvedValue({
+  vi.spyOn(MoveTarget.prototype, "place").mockResolvedValue({
     path: PATH,
     exists: false,
     fileSystem: FILE_SYSTEM,
@@ -66,7 +66,7 @@ it("needs space on both hosts for a running domain, and on the second for one th
 });
 
 it("refuses what the move would refuse, unless the domain is off and needs none", async () => {
-  vi.spyOn(DiskFiles.prototype, "place").mockResolvedValue({
+  vi.spyOn(MoveTarget.prototype, "place").mockResolvedValue({
     path: PATH,
     exists: true,
     fileSystem: FILE_SYSTEM,

@@ -1,4 +1,4 @@
-import { MOVE_HOLD, type VmRecord } from "@quorate/contracts";
+import { MOVE_HOLD_ID, type VmRecord } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { expect, it, vi } from "vitest";
 import { cancelMigration } from "../../src/vm/commands/cancel-migration.ts";
@@ -9,7 +9,7 @@ const PLACEMENT = { term: 1, number: 1 };
 const RECORD = { vm: VM, definition: "a", wanted: "stopped", placement: PLACEMENT, released: { to: null } };
 
 it.each([
-  ["during the copy", { released: null, started: { hold: MOVE_HOLD } }],
+  ["during the copy", { released: null, started: { hold: MOVE_HOLD_ID } }],
   ["after the hand-over", { released: { to: PLACEMENT, disks: { from: 4, to: 8 } } }],
 ])("a replication neither begins nor is committed %s", async (_when, change) => {
   let record = { ...RECORD, storages: [] } as unknown as VmRecord;

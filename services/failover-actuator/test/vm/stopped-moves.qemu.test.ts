@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { type DiskMove } from "@quorate/contracts";
 import { vmUser } from "@quorate/host";
-import { DiskFiles } from "@quorate/host/resources";
+import { MoveSource, MoveTarget } from "@quorate/host/resources";
 import { monotonicUs } from "@quorate/runtime";
 import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
@@ -19,7 +19,7 @@ import { configFor, definitionOf, VmSite } from "./support/vm-site.ts";
 const VM = "stopped-move-test";
 const PLACEMENT = { term: 1, number: 1 };
 const RECORD = { vm: VM, definition: "a", wanted: "stopped", placement: PLACEMENT, released: { to: null } };
-const files = new DiskFiles({ nowUs: monotonicUs });
+const files = new MoveSource({ nowUs: monotonicUs });
 
 let directory: string;
 const sh = (script: string) => promisify(execFile)("sh", ["-ec", script], { cwd: directory });
@@ -46,7 +46,7 @@ const domain = (name: string, disks: string, index = 1) =>
 function source({ disks = disk("top"), clone = "", doubts = {}, snapshots = [] as string[] } = {}) {
   const options = {
     node: 4,
-    files,
+    source: files,
     hypervisor: {
       snapshots: () => [],
       isAbsent: () => false,
@@ -60,7 +60,7 @@ function source({ disks = disk("top"), clone = "", doubts = {}, snapshots = [] a
       sharedMounts: [],
     },
     host: () => ({ vms: { [VM]: { record: RECORD, instance: null } } }),
-    examined: () => ({ ...RECORD, ...doubts }),
+    withDiskDoubts: () => ({ ...RECORD, ...doubts }),
     storedSnapshots: () => snapshots,
     managedHere: () => [],
   };
@@ -204,7 +204,7 @@ describe("an image that a stopped clone may need", () => {
 
 describe("the copy of a medium", () => {
   /** Copies the file `floppy`. `server` stands for the target's qemu-nbd. */
-  function copy(send: DiskFiles["send"], server: (address: string, port: number) => Promise<unknown>) {
+  function copy(send: MoveSource["send"], server: (address: string, port: number) => Promise<unknown>) {
     const request = async (_service: string, name: string, _node: number, { relay }: { relay: never }) => {
       if (name !== "machine-receive-file") return {};
       // Both hosts are this computer, so the target gets a loopback address of its own.
@@ -217,7 +217,7 @@ describe("the copy of a medium", () => {
       await server(order.loopback, target.port);
       return { port: target.port };
     };
-    const copies = new FileCopies({ bus: { request }, files: { send }, progressed: () => {} } as never);
+    const copies = new FileCopies({ bus: { request }, source: { send }, progressed: () => {} } as never);
     const media = [{ from: join(directory, "floppy"), to: "/floppy", sizeBytes: 512, isCopied: true }];
     const sending = { address: newAddress(), signal: new AbortController().signal };
     return copies.send({ vm: VM } as never, { images: [], media } as unknown as DiskMove, sending as never);
@@ -225,7 +225,8 @@ describe("the copy of a medium", () => {
   const newAddress = () => newMigrationRelay("").loopback;
 
   it("is not reused while the move that has brought it may still fail", async () => {
-    const checksum = async () => (await files.place(join(directory, "a.iso"), 512, [])).sha256;
+    const checksum = async () =>
+      (await new MoveTarget({ nowUs: monotonicUs }).place(join(directory, "a.iso"), 512, [])).sha256;
     await sh("truncate -s 512 a.iso; ln a.iso .quorate-move-1_1-0");
     expect(await checksum()).toBeUndefined();
     await sh("mv .quorate-move-1_1-0 other.iso");
@@ -248,7 +249,7 @@ describe("the copy of a medium", () => {
 
   it.runIf(process.getuid?.() === 0)("admits the actuator's user, and no VM's", async () => {
     const answers: string[] = [];
-    const send: DiskFiles["send"] = async (_source, { address, port }) => {
+    const send: MoveSource["send"] = async (_source, { address, port }) => {
       const read = ["bash", "-c", `cat </dev/tcp/${address}/${port} || :`];
       for (const user of [vmUser(1), 0])
         answers.push((await promisify(execFile)("setpriv", [`--reuid=${user}`, ...read])).stdout);

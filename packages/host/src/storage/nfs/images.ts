@@ -5,6 +5,7 @@ import { z } from "zod";
 import { VM_USER_FIRST, VM_USER_LAST, vmUser } from "../../definition/vm-number.ts";
 import { libvirtAccount } from "../../hypervisor/libvirt-account.ts";
 import { runTool } from "../../tools/run-tool.ts";
+import { asUser } from "../../tools/setpriv.ts";
 import type { Arrival, BackingImages, HostImage, StorageVm } from "../storage-kind.ts";
 import {
   exportOf,
@@ -146,8 +147,6 @@ async function backingImageOf(
   image: HostImage,
 ): Promise<(HostImage & { isCertain: boolean }) | null> {
   if (image.format !== "qcow2" || image.hasBackingStore) return null;
-  const user = vmUser(number);
-  const asUser = ["setpriv", `--reuid=${user}`, `--regid=${user}`, "--clear-groups"];
   const info = [
     "qemu-img",
     "info",
@@ -157,7 +156,7 @@ async function backingImageOf(
     "qcow2",
     privatePath(number, image.path),
   ];
-  const { exitCode, output } = await runTool(shell.context, [...asUser, ...info], {
+  const { exitCode, output } = await runTool(shell.context, [...asUser(vmUser(number)), ...info], {
     timeoutMs: OPEN_TIMEOUT_MS,
     signal: shell.signal,
     isLowPriority: true,

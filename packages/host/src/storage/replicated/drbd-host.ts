@@ -9,6 +9,7 @@ import type { DiskCopy, Replication } from "@quorate/contracts";
 import { vmUser } from "../../definition/vm-number.ts";
 import type { HostContext } from "../../tools/host-context.ts";
 import { runTool, runToolOrThrow, toolCommand, toolEnvironment, toolFailed } from "../../tools/run-tool.ts";
+import { DIE_WITH_PARENT } from "../../tools/setpriv.ts";
 import { DRBD_SCRIPT } from "./drbd.embedded.ts";
 import { DEVICE_DIRECTORY } from "./replicated.ts";
 import {
@@ -232,7 +233,7 @@ export class DrbdHost {
 
   #watch(): void {
     if (this.#watcher !== undefined || this.#isClosed) return;
-    const command = ["setpriv", "--pdeathsig", "KILL", "drbdsetup", "events2", "all"];
+    const command = [...DIE_WITH_PARENT, "drbdsetup", "events2", "all"];
     const [file, rest] = toolCommand(this.#host, command);
     const child = spawn(file, rest, { stdio: ["ignore", "pipe", "ignore"], env: toolEnvironment() });
     this.#watcher = child;

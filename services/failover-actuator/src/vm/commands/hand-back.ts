@@ -29,7 +29,7 @@ import type { Domains } from "../domains/domains.ts";
 import type { ReleasedVms } from "../libvirt-tools/released-vms.ts";
 import type { ToolStarts } from "../libvirt-tools/tool-starts.ts";
 import { unreplicate, type UnreplicateDeps } from "../replication/unreplicate.ts";
-import { examined } from "../storage/examined.ts";
+import { withDiskDoubts } from "../storage/with-disk-doubts.ts";
 import { refuseUnsupportedHosts } from "../upgrade/unsupported-hosts.ts";
 import { basisOf, confirmation, recordCommand } from "./record-command.ts";
 
@@ -76,7 +76,7 @@ function ownRecord(deps: Deps, vm: string): VmRecord {
 async function refuseToRelease(deps: Deps, record: VmRecord, parsed: VmDefinition): Promise<void> {
   refuseUnsupportedHosts(deps.vmLoop.cluster);
   // libvirt goes on with the block job of a VM that runs.
-  if (record.released !== null) refuseInDoubt(await examined(deps, record));
+  if (record.released !== null) refuseInDoubt(await withDiskDoubts(deps, record));
   const peers = { nodes: deps.otherNodes(), reports: deps.vmLoop.cluster.reports };
   refuseToHandBack(record, {
     uuid: parsed.uuid,

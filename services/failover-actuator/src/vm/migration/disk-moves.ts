@@ -14,7 +14,13 @@ import {
 } from "@quorate/contracts";
 import { awaitsDisks } from "@quorate/core-vm";
 import { type Hypervisor, snapshotObstacle, vmNumber, vmUser } from "@quorate/host";
-import { type DiskFiles, hasSavedState, nfsMarksOf, withMovedFiles } from "@quorate/host/resources";
+import {
+  hasSavedState,
+  type MoveSource,
+  type MoveTarget,
+  nfsMarksOf,
+  withMovedFiles,
+} from "@quorate/host/resources";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
@@ -25,13 +31,14 @@ const SERVICE = "failover-actuator";
 
 interface DiskMovesOptions extends ImageUsersDeps {
   readonly bus: Bus;
-  readonly files: DiskFiles;
+  readonly source: MoveSource;
+  readonly target: MoveTarget;
   readonly hypervisor: ImageUsersDeps["hypervisor"] & Pick<Hypervisor, "snapshots">;
   readonly definitions: Pick<Definitions, "get" | "add" | "sharedMounts">;
   readonly storage: Pick<VmStorage, "recognise">;
   readonly copies: Pick<FileCopies, "serve" | "expect" | "forget">;
   /** Returns the record of a stopped VM with the doubts that a start would have. */
-  examined(record: VmRecord): Promise<VmRecord>;
+  withDiskDoubts(record: VmRecord): Promise<VmRecord>;
   /** The names of the snapshots that the cluster keeps for libvirt's tools. */
   storedSnapshots(uuid: string): Promise<string[]>;
 }
@@ -44,12 +51,12 @@ export class DiskMoves {
   }
 
   serve(): BusSubscription[] {
-    const { bus, files, definitions, storage, copies } = this.#options;
+    const { bus, target, definitions, storage, copies } = this.#options;
     return [
       bus.serve(SERVICE, "machine-source-files", ({ vm }) => this.#survey(vm)),
       bus.serve(SERVICE, "machine-target-places", async ({ paths }) => ({
         places: await Promise.all(
-          paths.map(({ path, mediumBytes }) => files.place(path, mediumBytes, definitions.sharedMounts)),
+          paths.map(({ path, mediumBytes }) => target.place(path, mediumBytes, definitions.sharedMounts)),
         ),
       })),
       bus.serve(SERVICE, "machine-target-exports", async (asked) => {
@@ -77,7 +84,7 @@ export class DiskMoves {
 
   /** The hold keeps Quorate and libvirt from the images, but no other program. Throws QuorateError if one has written. */
   async whileUnchanged(vm: VmId, planned: MovedFiles, copy: () => Promise<unknown>): Promise<void> {
-    const stamp = () => this.#options.files.stampOf(planned.images.map(({ from }) => from));
+    const stamp = () => this.#options.source.stampOf(planned.images.map(({ from }) => from));
     const before = await stamp();
     await this.checkDeparture(vm, planned);
     await copy();
@@ -94,7 +101,7 @@ export class DiskMoves {
    * definition for which the storage is to be prepared.
    */
   async prepareArrival(vm: VmId, from: NodeId, placement: PlacementName, move: DiskMove): Promise<string> {
-    const { files, definitions, copies } = this.#options;
+    const { target, definitions, copies } = this.#options;
     const { xml } = await definitions.get(move.definition.from, [from]);
     const moved = withMovedFiles(xml, move);
     const { digest, parsed } = await definitions.add(moved);
@@ -105,7 +112,7 @@ export class DiskMoves {
         "Finish the upgrade. See: quorate status -v",
       );
     const user = vmUser(vmNumber(parsed.uuid));
-    await files.create(placement, move, user);
+    await target.create(placement, move, user);
     copies.expect(vm, { placement, move, xml: moved, user });
     // The copied media do not exist yet, and an NFS client that had looked for them would remember that.
     return withMovedFiles(xml, { ...move, media: move.media.filter(({ isCopied }) => !isCopied) });
@@ -113,7 +120,7 @@ export class DiskMoves {
 
   async settle(arrival: DiskArrival): Promise<void> {
     await this.#options.copies.forget(arrival.vm);
-    await this.#options.files.settle(arrival);
+    await this.#options.target.settle(arrival);
   }
 
   async admit(
@@ -127,7 +134,7 @@ export class DiskMoves {
         `The target has no files for the disks of ${vm}.`,
         "Try again.",
       );
-    await this.#options.files.restrictPort(placement, to);
+    await this.#options.target.restrictPort(placement, to);
   }
 
   /** Somebody may have given an image to another domain since the move. Throws QuorateError as long as that has it. */
@@ -143,7 +150,7 @@ export class DiskMoves {
         `${vm} has moved away with its disks, but ${shared.why}.`,
         shared.hint,
       );
-    await this.#options.files.deleteImages(images);
+    await this.#options.source.deleteImages(images);
   }
 
   async #survey(vm: VmId, known?: SourceFiles["media"]): Promise<{ files: SourceFiles; definition: string }> {
@@ -156,14 +163,14 @@ export class DiskMoves {
 
   /** The files that a move would carry, and what is in its way. The domain need not be managed. */
   async filesOf(
-    running: Parameters<DiskFiles["survey"]>[0],
+    running: Parameters<MoveSource["survey"]>[0],
     known?: SourceFiles["media"],
   ): Promise<SourceFiles> {
     const { vm } = running;
-    const files = await this.#options.files.survey(running, known);
+    const files = await this.#options.source.survey(running, known);
     const start = `Start the VM first (quorate vm start ${quotedForShell(vm)}). `;
     for (const obstacle of running.live === null ? files.obstacles : [])
-      if (obstacle.needsNoStart !== true) obstacle.hint = start + obstacle.hint;
+      if (obstacle.worksWhileStopped !== true) obstacle.hint = start + obstacle.hint;
     const snapshots = await this.#options.hypervisor.snapshots(vm);
     // The remedy for internal snapshots comes first, because this one would hide them from libvirt.
     if (snapshots.length > 0) files.obstacles.push(snapshotObstacle(vm, snapshots));
@@ -179,7 +186,7 @@ export class DiskMoves {
   /** Throws QuorateError if an overlay may have newer data, because the move would delete its backing file. */
   async #obstaclesOfStopped(record: VmRecord, uuid: string): Promise<SourceFiles["obstacles"]> {
     const { vm } = record;
-    refuseInDoubt(await this.#options.examined(record));
+    refuseInDoubt(await this.#options.withDiskDoubts(record));
     const hint = `Resume it on its host, and move it while it runs: virsh start ${quotedForShell(vm)}`;
     if (await hasSavedState(vm))
       return [{ why: "libvirt has saved its memory, which a move would lose", hint }];

@@ -14,7 +14,7 @@ import {
   type VmId,
 } from "@quorate/contracts";
 import { awaitsDisks, samePlacement, type VmHostState, type VmStep } from "@quorate/core-vm";
-import { type DiskFiles, type DiskHolds, imageNameOf } from "@quorate/host/resources";
+import { type DiskHolds, imageNameOf, type MoveSource, type MoveTarget } from "@quorate/host/resources";
 import type { Account, Bus, BusSubscription, RequestBody } from "@quorate/runtime";
 import { newMigrationRelay, startSourceRelay, startTargetRelay, withRelayFailure } from "./relay.ts";
 
@@ -34,7 +34,8 @@ const NO_MEMORY = {
 
 interface FileCopiesOptions {
   readonly bus: Bus;
-  readonly files: DiskFiles;
+  readonly source: Pick<MoveSource, "send">;
+  readonly target: MoveTarget;
   readonly holds: Pick<DiskHolds, "arrive">;
   readonly relayUser: Account | undefined;
   host(): Readonly<VmHostState>;
@@ -88,7 +89,7 @@ export class FileCopies {
     move: DiskMove,
     { address, bandwidthMibPerS, definition, signal }: Sending,
   ): Promise<{ elapsedMs: number; sentMib: number }> {
-    const { bus, files, relayUser, progressed } = this.#options;
+    const { bus, source, relayUser, progressed } = this.#options;
     const media = move.media.flatMap((each) =>
       each.isCopied ? { ...each, name: rawNameOf(each.from), isMedium: true } : [],
     );
@@ -108,7 +109,7 @@ export class FileCopies {
       elapsedMs: Math.round(performance.now() - beganMs),
       sentMib: Math.round((sentBytes + more) / MIB),
     });
-    for (const { to: path, sizeBytes, ...source } of [...media, ...images]) {
+    for (const { to: path, sizeBytes, ...image } of [...media, ...images]) {
       const [order, file] = [newMigrationRelay(address), { vm, placement, path }];
       const asked = bus.request(
         SERVICE,
@@ -133,8 +134,8 @@ export class FileCopies {
         progressed(vm, { ...NO_MEMORY, elapsedMs, disks });
       }, PROGRESS_MS);
       try {
-        await files.send(
-          source,
+        await source.send(
+          image,
           { address: order.loopback, port, signal },
           (now) => (percent = Math.max(percent, now)),
         );
@@ -172,18 +173,18 @@ export class FileCopies {
   }
 
   async #receive({ vm, placement, path, relay: order }: RequestBody<typeof SERVICE, "machine-receive-file">) {
-    const { files, relayUser, logFailure } = this.#options;
+    const { target, relayUser, logFailure } = this.#options;
     const { user } = this.#awaited(vm, placement);
     const relay = await startTargetRelay(order, relayUser, undefined, { ...FILE_COPY, vmUser: user });
     try {
       const server = { address: order.loopback, port: relay.port };
       this.#awaited(vm, placement);
-      await files.restrictPort(placement, { ...server, user: relay.user });
+      await target.restrictPort(placement, { ...server, user: relay.user });
       const { move, begun } = this.#awaited(vm, placement);
       // A second copy would not overwrite what the first has written where the source has a hole by now.
       if (begun.has(path) || !createdPaths(move).includes(path)) throw interrupted();
       const ended = new AbortController();
-      const served = files
+      const served = target
         .serve(placement, move, path, user, { ...server, signal: ended.signal })
         .catch((error: unknown) => ended.signal.aborted || logFailure(error, `${path} was not received`))
         .finally(() => relay.close());
@@ -199,12 +200,12 @@ export class FileCopies {
   }
 
   async #finish({ vm, placement, path }: RequestBody<typeof SERVICE, "machine-file-sent">) {
-    const { files, holds, changed } = this.#options;
+    const { target, holds, changed } = this.#options;
     const { move, xml, user, begun, complete } = this.#awaited(vm, placement);
     const end = begun.get(path);
     if (end === undefined) throw interrupted();
     await end();
-    await files.publishMedium(placement, move, path, user);
+    await target.publishMedium(placement, move, path, user);
     complete.add(path);
     if (move.isStopped !== true || complete.size < createdPaths(move).length) return {};
     // The core may have begun to delete the files meanwhile.

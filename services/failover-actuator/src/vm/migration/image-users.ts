@@ -3,12 +3,12 @@ import { posix } from "node:path";
 import { type NodeId, quotedForShell } from "@quorate/contracts";
 import type { VmHostState } from "@quorate/core-vm";
 import { imagePathsOf } from "@quorate/host";
-import type { DiskFiles } from "@quorate/host/resources";
+import type { MoveSource } from "@quorate/host/resources";
 import { type DiskUsersDeps, domainTextsOf } from "../storage/disk-users.ts";
 
 export interface ImageUsersDeps {
   readonly node: NodeId;
-  readonly files: Pick<DiskFiles, "findSame" | "chainsOf" | "findOverlay">;
+  readonly source: Pick<MoveSource, "findSame" | "chainsOf" | "findOverlay">;
   readonly hypervisor: DiskUsersDeps["hypervisor"];
   /** The definitions of the managed VMs whose newest record is on this host. libvirt need not know the stopped ones. */
   managedHere(): Promise<{ name: string; xml: string }[]>;
@@ -52,13 +52,13 @@ export async function otherUseOf(deps: ImageUsersDeps, moving: MovingImages): Pr
 
 /** The domain may have an image under any path, or as a backing file. */
 async function useByDomain(
-  { files, node }: ImageUsersDeps,
+  { source, node }: ImageUsersDeps,
   images: readonly string[],
   { name, isActive, xml }: Domain,
   isManaged: boolean,
 ): Promise<OtherUse | null> {
   const imageAmong = async (paths: readonly string[]) => {
-    for (const image of images) if ((await files.findSame(image, paths)) !== null) return image;
+    for (const image of images) if ((await source.findSame(image, paths)) !== null) return image;
     return null;
   };
   const [quoted, there] = [quotedForShell(name), `On node ${node}:`];
@@ -70,7 +70,7 @@ async function useByDomain(
       hint: `Give that domain a copy of the file, or remove the disk from it. ${edit}`,
     };
   // The live XML of an active domain names all its backing files.
-  for (const { target, paths, unknownBelow } of isActive ? [] : await files.chainsOf(xml, name)) {
+  for (const { target, paths, unknownBelow } of isActive ? [] : await source.chainsOf(xml, name)) {
     const backing = await imageAmong(paths);
     if (backing !== null)
       return {
@@ -88,7 +88,7 @@ async function useByDomain(
 
 /** Looks for an overlay that no domain names, such as the disk of a forgotten clone, wherever this host keeps images. */
 async function useByOverlay(
-  { files, hypervisor, node }: ImageUsersDeps,
+  { source, hypervisor, node }: ImageUsersDeps,
   images: readonly string[],
   named: readonly string[],
   isStopped: boolean,
@@ -100,7 +100,7 @@ async function useByOverlay(
   ]);
   for (const image of images) {
     // A guest's writes make the older overlays of its image invalid. Backups leave such files behind.
-    const overlay = await files.findOverlay(image, directories, { except: named, onlyNewer: !isStopped });
+    const overlay = await source.findOverlay(image, directories, { except: named, onlyNewer: !isStopped });
     if (overlay !== null)
       return {
         why: `the file ${overlay} is backed by its image ${image}`,

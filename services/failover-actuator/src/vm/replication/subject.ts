@@ -1,7 +1,7 @@
 /** What the commands for replicated disks share: the VM that they are about, and their commits. */
 import {
   type Issuer,
-  MOVE_HOLD,
+  MOVE_HOLD_ID,
   type NodeId,
   QuorateError,
   quotedForShell,
@@ -96,7 +96,7 @@ export async function commitWithDefinition(
 
 /** Once the source has handed the disks over, the target may have claimed them unheard, and the source's would be deleted. */
 function refuseDuringDiskMove({ vm, started, released }: VmRecord): void {
-  if (started?.hold !== MOVE_HOLD && released?.disks === undefined) return;
+  if (started?.hold !== MOVE_HOLD_ID && released?.disks === undefined) return;
   const hint = `Try again when that has ended. See: quorate vm show ${quotedForShell(vm)}`;
   throw new QuorateError("MACHINE_BUSY", `${vm} is being moved with its disks.`, hint);
 }

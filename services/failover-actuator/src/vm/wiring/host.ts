@@ -19,7 +19,7 @@ import { FileCopies } from "../migration/file-copies.ts";
 import { Migrations } from "../migration/migrations.ts";
 import { Processors } from "../migration/processors.ts";
 import { MigrationTunnels } from "../migration/tunnel.ts";
-import { examined } from "../storage/examined.ts";
+import { withDiskDoubts } from "../storage/with-disk-doubts.ts";
 import { VmStorage } from "../storage/vm-storage.ts";
 import type { Networks } from "../watchers/networks.ts";
 import type { Basics, VmSubsystemOptions } from "./basics.ts";
@@ -95,11 +95,12 @@ export function createHostParts(
     nowMs: () => monotonicUs() / 1000,
   });
 
-  const diskFiles = drivers.diskFiles();
+  const [source, target] = [drivers.moveSource(), drivers.moveTarget()];
   const [presence, holds] = [drivers.diskPresence(), drivers.diskHolds(context.runDir)];
   const copies = new FileCopies({
     bus,
-    files: diskFiles,
+    source,
+    target,
     holds,
     relayUser: context.users?.relay,
     host: () => later().vmLoop.host,
@@ -111,9 +112,12 @@ export function createHostParts(
     node,
     storage,
     copies,
-    examined: (record) => {
+    withDiskDoubts: (record) => {
       const { vmLoop, records } = later();
-      return examined({ definitions, presence, records, otherNodes, inventory: vmLoop.inventory }, record);
+      return withDiskDoubts(
+        { definitions, presence, records, otherNodes, inventory: vmLoop.inventory },
+        record,
+      );
     },
     managedHere: () =>
       Array.fromAsync(
@@ -133,7 +137,8 @@ export function createHostParts(
       return entries.flatMap(({ kind, name }) => (kind === "snapshot" ? name : []));
     },
     bus,
-    files: diskFiles,
+    source,
+    target,
     hypervisor,
     definitions,
     host: () => later().vmLoop.host,

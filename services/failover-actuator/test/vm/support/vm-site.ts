@@ -36,7 +36,8 @@ import {
   FakeWatchdogDevice,
 } from "@quorate/host/fakes";
 import {
-  DiskFiles,
+  MoveSource,
+  MoveTarget,
   DiskHolds,
   DiskPresence,
   FirmwareDisk,
@@ -241,7 +242,8 @@ export class VmHost {
       powerDevice: (config: PowerDeviceConfig) => createFenceAgent({ nowUs: monotonicUs }, config),
       firmwareDisk: () => this.firmwareDisk,
       qemuImgWrapper: () => new QemuImgWrapper({ nowUs: monotonicUs }, { runDir: "/run", root: this.root }),
-      diskFiles: () => new DiskFiles({ nowUs: monotonicUs }),
+      moveSource: () => new MoveSource({ nowUs: monotonicUs }),
+      moveTarget: () => new MoveTarget({ nowUs: monotonicUs }),
       diskPresence: () => new DiskPresence({ nowUs: monotonicUs }),
       daemonTest: () => async () => ({ outcome: "runs", failures: {} }) as const,
       startGuard: () => this.startGuard,

@@ -14,7 +14,7 @@ interface Deps {
 }
 
 /** Looks for newer images of a stopped VM, as a start would. It has no NFS client, so this looks through the host's mount. */
-export async function examined(deps: Deps, record: VmRecord): Promise<VmRecord> {
+export async function withDiskDoubts(deps: Deps, record: VmRecord): Promise<VmRecord> {
   const { definitions, inventory, presence } = deps;
   const { vm, definition, mayBeStale, diskDoubts } = record;
   if (mayBeStale !== true || diskDoubts !== undefined) return record;
